@@ -124,7 +124,13 @@ class RuntimeValues:
         condition = {"if": "unchanged", "was": f"$properties.{name}"}
         steps: list[Step] = [
             {"type": "table.get", **row, "missing": "null", "output": {"property": name}},
-            {"type": "table.put", **row, "value": f"${{{value}}}", **condition},
+            {
+                "type": "table.put",
+                **row,
+                "value": f"${{{value}}}",
+                **condition,
+                **_even_if_failed(),
+            },
         ]
         self.before.append({"id": "counter", **for_each_document(steps)})
         self._review(
@@ -165,7 +171,7 @@ class RuntimeValues:
             steps = [
                 {"type": "table.get", **row, "missing": "null", "output": {"property": "last_run"}},
                 {"id": "last-run", "type": "variable.set", "set": {variable: previous}},
-                {"type": "table.put", **row, "value": "${$millis()}"},
+                {"type": "table.put", **row, "value": "${$millis()}", **_even_if_failed()},
             ]
         first = self.translation.first_steps.setdefault(self.process_name, [])
         first += [step for step in steps if step not in first]
@@ -184,3 +190,8 @@ class RuntimeValues:
 
     def _review(self, reason: str, suggestion: str) -> None:
         self.findings.append(("review", reason, suggestion))
+
+
+def _even_if_failed() -> dict[str, list[str]]:
+    """Return the setting for a counter or a run date, which Boomi stores even if the run fails."""
+    return {"accept_warnings": ["early_bookmark"]}

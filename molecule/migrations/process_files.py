@@ -225,6 +225,7 @@ def _migrate_process(
         if cascades and part.type == "sql.replace" and "table_rules" not in part.node.items:
             editor.set(part, ("table_rules",), "cascade")
     _keep_sending_rejections(editor, root)
+    _keep_returned_files_newest(editor, root)
     _migrate_accepted_warnings(editor, root)
 
 
@@ -235,6 +236,15 @@ def _keep_sending_rejections(editor: _Editor, root: YamlNode) -> None:
     for part in parts[: max(accepting, default=0)]:
         if part.type == "approval" and not part.has("on_reject"):
             editor.set(part, ("on_reject",), "continue")
+
+
+def _keep_returned_files_newest(editor: _Editor, root: YamlNode) -> None:
+    """State the choice of a watch whose process accepted `returned_file`."""
+    parts = [*_parts(root), Part("", "", (), root, root)]
+    is_watch = parts[0].path == ("trigger",) and parts[0].has("pattern") and parts[0].has("after")
+    is_accepted = any("returned_file" in _accepted(one) for one in parts)
+    if is_watch and is_accepted and not parts[0].has("if_same_name"):
+        editor.set(parts[0], ("if_same_name",), "newest")
 
 
 def _migrate_accepted_warnings(editor: _Editor, root: YamlNode) -> None:

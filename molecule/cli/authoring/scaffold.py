@@ -32,6 +32,7 @@ _TRIGGERS: Final[dict[TriggerType, str]] = {
   connection: inbox
   pattern: NAME-*.csv
   per: document
+  if_same_name: correction
   after: {completed: {move: done/}, failed: {move: failed/}}""",
     "called": " {type: called, input: {type: object, required: [name]}}",
 }
@@ -159,7 +160,7 @@ def _trigger_settings(name: str, trigger: str, sample: Path, settings: dict[str,
         case "file.watch":
             after = {"completed": {"move": "done/"}, "failed": {"move": "failed/"}}
             watched = {"connection": "inbox", "pattern": f"*{sample.suffix}", "per": "document"}
-            return watched | settings | {"after": after}
+            return watched | settings | {"if_same_name": "correction", "after": after}
         case _:
             return {}
 

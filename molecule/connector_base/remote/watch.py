@@ -41,6 +41,7 @@ def watch_spec(connector: str) -> Spec:
                 format: csv
                 compression: gzip
                 per: document
+                if_same_name: correction
                 after: {{completed: {{move: done/}}, failed: {{move: failed/}}}}
             """,
         ),

@@ -48,6 +48,7 @@ from molecule.connectors.object.watched_folder import ObjectFolder
                 format: csv
                 compression: gzip
                 per: document
+                if_same_name: correction
                 after: {completed: {move: done/}, failed: {move: failed/}}
             """,
         ),

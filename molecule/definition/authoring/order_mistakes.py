@@ -39,13 +39,6 @@ def _mistakes(
     is_covered = write_order.has_event_versions(definition)
     if changes_records and not is_covered and (other := next(versioned, None)):
         yield WarningCode.MISSING_SOURCE_VERSION, *_describe_unversioned(definition, step, other)
-    elif _takes_returned_files(definition, step):
-        what = "a failed file that is corrected and put back replaces the records of later files"
-        hint = (
-            "set the trigger's `if_same_name` to `correction`, or to `newest` if names are used "
-            f"again for new data, or {_NAME_VERSION}"
-        )
-        yield WarningCode.RETURNED_FILE, what, hint
     if _may_be_overtaken(definition, step):
         what = "a slower execution may replace what a newer one has written here"
         yield WarningCode.OVERTAKEN_WRITE, what, _TAKE_TURNS
@@ -93,18 +86,6 @@ def _describe_unversioned(
 def _is_same_target(first: StepNode, second: StepNode) -> bool:
     """Return whether two steps may write parts of one record, such as an order and its lines."""
     return first.connection == second.connection and first.writes.kind in _CHANGING
-
-
-def _takes_returned_files(definition: ProcessDefinition, step: StepNode) -> bool:
-    """Return whether the step writes records by key from files that have different names."""
-    trigger, plan = definition.trigger, definition.write_order.writes.get(step.path)
-    if plan is None or plan.follows_read:
-        return False
-    if "if_same_name" not in trigger.config or trigger.config.has("if_same_name"):
-        return False
-    has_many_names = any(mark in trigger.config.text("pattern") for mark in "*?[")
-    is_keyed = bool(step.record_key or step.writes.key_sources)
-    return has_many_names and is_keyed and not step.capabilities.handles_files
 
 
 def _may_be_overtaken(definition: ProcessDefinition, step: StepNode) -> bool:

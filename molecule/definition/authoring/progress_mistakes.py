@@ -42,7 +42,6 @@ def _may_reach_target(step: StepNode) -> bool:
 def _mistakes(
     definition: ProcessDefinition, step: StepNode
 ) -> Iterator[tuple[WarningCode, str, str]]:
-    steps = definition.steps
     if any(step.path in paths for paths in definition.progress.undeclared.values()):
         yield (
             WarningCode.UNDECLARED_DELETE,
@@ -55,15 +54,3 @@ def _mistakes(
             f"step {key.reversed_by} may take this request back, so a repeat needs a repair",
             _USE_UNDO,
         )
-    if any(step.path in one.puts for one in definition.progress.bookmarks.values()):
-        earlier, later = step_roles.before(steps, step.path), step_roles.after(steps, step.path)
-        if any(map(_writes_outside, later)) and not any(map(_writes_outside, earlier)):
-            yield (
-                WarningCode.EARLY_BOOKMARK,
-                "this bookmark is stored before its rows are written, so a failure would skip them",
-                "move the step after the write, or use a persistent variable",
-            )
-
-
-def _writes_outside(step: StepNode) -> bool:
-    return step_roles.delivers(step) and step.connection is not None

@@ -39,6 +39,7 @@ from molecule.definition.process import (
 )
 from molecule.definition.process.checks import (
     batch_obstacles,
+    bookmark_checks,
     event_version_checks,
     not_found_checks,
     paged_sources,
@@ -46,6 +47,7 @@ from molecule.definition.process.checks import (
     record_key_checks,
     replacement_checks,
     retry_checks,
+    returned_file_checks,
     skipped_replacements,
     source_version_checks,
     spread_checks,
@@ -165,6 +167,8 @@ def _with_checked_writes(definition: ProcessDefinition, findings: Findings) -> P
     source_version_checks.check(definition, findings)
     rejections.check(definition, findings)
     event_version_checks.check(definition, findings)
+    bookmark_checks.check(definition, findings)
+    returned_file_checks.check(definition, findings)
     return definition
 
 

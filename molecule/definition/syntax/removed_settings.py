@@ -66,6 +66,7 @@ WARNING_CODES: Final = {
     "missing_effect_key": "write `missing_once_per`",
     "repeated_append": "write `missing_once_per`",
     "omitted_column": "delete the code, because a file now has a column for each mapped field",
+    "returned_file": "delete the code, and set `if_same_name: newest` on the trigger",
     "shared_session": "delete the code, because runs that rely on a session now take turns",
     "uncleared_field": (
         "delete the code, and set `partial: true` on the mapping if an update must leave a field "

@@ -32,7 +32,6 @@ class WarningCode(StrEnum):
     OVERWRITTEN_VARIABLE = auto()
     PARTIAL_RECORD = auto()
     PARTIAL_REPLACEMENT = auto()
-    RETURNED_FILE = auto()
     SHARED_CATCH = auto()
     SHARED_EFFECT_KEY = auto()
     SHARED_PREFIX = auto()

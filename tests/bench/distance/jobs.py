@@ -260,6 +260,7 @@ class WatchFiles(ReadFiles):
         watch = {"type": "sftp.watch", "connection": self.name, "pattern": "*.json"}
         return watch | {
             "format": "json",
+            "if_same_name": "newest",
             "after": {"completed": {"move": "done/"}, "failed": {"move": "failed/"}},
         }
 

@@ -22,6 +22,7 @@ _TRIGGERS: Final[dict[str, Any]] = {
         "type": "file.watch",
         "connection": "inbox",
         "pattern": "*.csv",
+        "if_same_name": "newest",
         "layout": {"nulls": [""]},
         "after": {"completed": {"move": "done/"}, "failed": {"move": "failed/"}},
     },

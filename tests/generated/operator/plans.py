@@ -120,7 +120,7 @@ _SOURCES = {
 """A price of 0 is a deleted row. A `file` is loaded once, and does not change."""
 INCREMENTAL = ("cursor", "bookmark", "dedup", "diff", "diff of versions", "watched exports")
 _WATCH = {"type": "file.watch", "connection": "files", "pattern": "*.jsonl", "format": "json_lines"}
-_WATCH |= {"stable_for": "0s", "if_duplicate": "run"}
+_WATCH |= {"stable_for": "0s", "if_duplicate": "run", "if_same_name": "newest"}
 _WATCH |= {"after": {"completed": {"move": "done/"}, "failed": {"move": "failed/"}}}
 _TRIGGERS = {
     "outbox": {"type": "sql.watch", "connection": "db", "table": "outbox", "key": "version"},

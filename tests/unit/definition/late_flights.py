@@ -12,6 +12,7 @@ trigger:
   pattern: flights-*.csv.gz
   format: csv
   compression: gzip
+  if_same_name: correction
   per: document                    # one execution per row; event (the file) and batch(n) are the others
   after: {completed: {move: done/}, failed: {move: failed/}}
 options:

@@ -10,10 +10,10 @@ from tests.unit.definition.builders import REGISTRY
 from tests.unit.definition.late_flights import FILES, ROW
 
 
-def test_the_example_builds_with_warnings_only_about_corrected_files() -> None:
+def test_the_example_builds_with_its_options() -> None:
     built = build(FILES, "dev", REGISTRY)
     assert built.findings == ()
-    assert {each.code for each in built.warnings} == {"missing_once_per", "returned_file"}
+    assert {each.code for each in built.warnings} == {"missing_once_per"}
     (version,) = built.versions
     assert (version.process, version.trigger_on) == ("late-flights", True)
     options = version.options

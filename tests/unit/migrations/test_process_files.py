@@ -327,6 +327,14 @@ def test_the_choice_to_keep_old_values_becomes_partial(old, new, flow_style):
     assert migrated.startswith(text[:11])
 
 
+def test_the_choice_to_count_a_returned_file_as_new_becomes_if_same_name():
+    watch = {"type": "file.watch", "pattern": "*.csv", "after": {}}
+    steps = [SAVE | {"accept_warnings": ["returned_file", "shared_session"]}]
+    text = json.dumps({"molecule": 2, "trigger": watch, "steps": steps})
+    migrated = yaml.safe_load(process_files.migrate_all({FILE: text})[FILE])
+    assert (migrated["trigger"], migrated["steps"]) == (watch | {"if_same_name": "newest"}, [SAVE])
+
+
 def test_the_choice_to_send_rejected_documents_becomes_on_reject():
     ask, accepts = {"id": "a", "type": "approval"}, {"accept_warnings": ["ignored_decision"]}
     text = json.dumps({"molecule": 2, "steps": [ask, SAVE | accepts, ask]})

@@ -157,7 +157,8 @@ FIELDS: Final[Mapping[str, Field]] = {
     "if_same_name": Field.choice(
         "The meaning of a file with the name of one that has failed in the last 90 days. A "
         "`correction` is as old as the failed file, so it replaces no record that a later file "
-        "has written. The default is `newest`, which suits names that are used again for new data.",
+        "has written. `newest` suits names that are used again for new data. Required if `pattern` "
+        "has a wildcard and a step overwrites records without a `source_version`.",
         ("correction", "newest"),
         required=False,
     ),

@@ -34,6 +34,7 @@ from molecule.connectors.file.watch.local_folder import LocalFolder
                 format: csv
                 compression: gzip
                 per: document
+                if_same_name: correction
                 after: {completed: {move: done/}, failed: {move: failed/}}
             """,
         ),

@@ -158,7 +158,7 @@ WATCH = """\
 molecule: 2
 process: job
 trigger: {type: file.watch, connection: disk, pattern: '*.csv', stable_for: 0s, schema: row,
-  after: {completed: {move: done/}, failed: {move: failed/}}}
+  if_same_name: newest, after: {completed: {move: done/}, failed: {move: failed/}}}
 options: {track: {order: id}}
 steps:
   - {id: name, type: lookup, table: countries, by: country, set: {name: name}}

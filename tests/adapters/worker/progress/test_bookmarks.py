@@ -1,9 +1,12 @@
 """A bookmark does not pass skipped rows, by whichever route its value reaches the read."""
 
+from functools import partial
+
 import pytest
 
-from molecule.definition.authoring import progress_mistakes
-from molecule.definition.syntax.findings import Findings
+from molecule.component.registry import discover
+from molecule.config import Limits
+from molecule.definition.process.parser import parse_process
 from tests.adapters.worker.progress.test_undelivered_rows import READ, WRITE, caught
 
 HEAD = "variables: {last: {initial: 0, persist: true}}"
@@ -43,15 +46,16 @@ async def test_the_bookmark_moves_only_once_its_rows_are_written(shop, route):
 
 
 @pytest.mark.parametrize(
-    ("steps", "warned"),
+    ("steps", "refused"),
     [
         ((GET, query("since"), PUT, WRITE), ["put"]),
+        ((GET, query("since"), PUT[:-1] + ", accept_warnings: [early_bookmark]}", WRITE), []),
         ((GET, query("since"), WRITE, PUT), []),
         ((GET, READ, PUT, WRITE), []),
     ],
 )
-async def test_lint_finds_loads_that_would_lose_rows(shop, steps, warned):
-    definition = shop.load(*steps).packages.opened.process.definition
-    findings = Findings(definition.file, limit=9)
-    progress_mistakes.warn(definition, findings)
-    assert [warning.where for warning in findings.warnings] == warned
+def test_a_load_that_would_lose_rows_is_refused(steps, refused):
+    text = f"molecule: 2\nprocess: load\nsteps: [{', '.join(steps)}]".encode()
+    parse = partial(parse_process, text, "load.yaml", discover(extensions=False), Limits())
+    assert [error.where for error in parse().findings] == refused
+    assert parse(is_stored=True).definition is not None

@@ -18,7 +18,7 @@ class Feed:
 
 
 _WATCH = {"type": "file.watch", "connection": "files", "pattern": "*.jsonl", "format": "json_lines"}
-_WATCH |= {"stable_for": "0s"}
+_WATCH |= {"stable_for": "0s", "if_same_name": "newest"}
 _WATCH |= {"after": {"completed": {"move": "done/"}, "failed": {"move": "failed/"}}}
 _OUTBOX = {"type": "sql.watch", "connection": "db", "table": "outbox", "key": "number"}
 BROKERS = {

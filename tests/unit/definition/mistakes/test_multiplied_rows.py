@@ -10,7 +10,7 @@ from tests.unit.rehearsal.case_runner import CONNECTIONS, REGISTRY
 CODE = "multiplied_rows"
 HOURLY = "{type: schedule, every: 1h}"
 WATCH = (
-    "{type: file.watch, connection: disk, pattern: '*.csv', "
+    "{type: file.watch, connection: disk, pattern: '*.csv', if_same_name: newest, "
     "after: {completed: {move: done/}, failed: {move: failed/}}}"
 )
 LIST = "{id: list, type: redmine.projects.list, connection: redmine}"

@@ -31,6 +31,7 @@ TABLE = {"type": "sql.watch", "connection": "db", "table": "changes", "key": "id
 TABLE |= {"watermark": "version", "margin": "0s"}
 FILES = {"type": "file.watch", "connection": "files", "pattern": "*.jsonl", "stable_for": "0s"}
 FILES |= {"format": "json_lines", "after": {x: {"move": f"{x}/"} for x in ("completed", "failed")}}
+FILES |= {"if_same_name": "newest"}
 TRIGGERS = {
     "table": TABLE,
     "file": FILES | {"per": "event"},

@@ -341,6 +341,7 @@ async def test_a_corrected_mapping_reaches_the_written_rows(tmp_path, keep, batc
     watch = {"type": "file.watch", "connection": "files", "pattern": "*.jsonl", "stable_for": "0s"}
     watch |= {
         "format": "json_lines",
+        "if_same_name": "newest",
         "after": {one: {"move": f"{one}/"} for one in ("completed", "failed")},
     }
     async with open_billing(tmp_path, batch_rows) as billing:
