@@ -8,13 +8,12 @@ from dataclasses import dataclass
 from enum import Enum, auto
 from typing import Final
 
-from molecule.engine.protocol.failures import Failure, decode_response
+from molecule.engine.protocol.failures import Failure
+from molecule.engine.protocol.http_statuses import GATEWAY_CODES, code_of
 from molecule.engine.protocol.outage_waits import WaitLimits
 from molecule.model.effect import Blame, ErrorClass
 
 TRANSIENT: Final = (ErrorClass.TRANSIENT_DEFINITE, ErrorClass.TRANSIENT_UNKNOWN)
-GATEWAY_CODES: Final = frozenset(f"http_{status}" for status in (502, 504, *range(520, 528), 530))
-"""The statuses from 520 are Cloudflare's."""
 UNAUTHORIZED: Final = "http_401"
 _THROTTLING_CODES: Final = frozenset({"http_403", "http_429", "http_503", "http_507", "http_529"})
 """A 403 is transient only if it has `Retry-After`, and a GraphQL error only for throttling."""
@@ -43,13 +42,6 @@ class Evidence:
     fails_without_record: bool = False
     others_succeed: bool = False
     others_wait: bool = False
-
-
-def code_of(failure: Failure) -> str:
-    """Return the code for an error's HTTP status, even if the connector uses its vendor's code."""
-    if failure.code.startswith("http_") or not failure.response:
-        return failure.code
-    return f"http_{decode_response(failure.response).get('status')}"
 
 
 def blame_of(failure: Failure) -> Blame | None:

@@ -11,12 +11,13 @@ from molecule.definition.process.model import StepNode
 from molecule.engine.operations import outages
 from molecule.engine.protocol.events import RequestFailed, RequestPerformed
 from molecule.engine.protocol.failures import Failure
+from molecule.engine.protocol.http_statuses import GATEWAY_CODES, code_of
 from molecule.engine.protocol.instructions import PerformRequest
 from molecule.engine.protocol.outage_waits import OutageWait
 from molecule.model.effect import Blame, Effect, ErrorClass
 from molecule.worker.attempts import outage_detection
 from molecule.worker.attempts.connection_gates import GateClient
-from molecule.worker.attempts.outage_detection import GATEWAY_CODES, Evidence, Verdict
+from molecule.worker.attempts.outage_detection import Evidence, Verdict
 from molecule.worker.network import control_requests, reach_tests
 from molecule.worker.runtime.opened_process import OpenedProcess
 from molecule.worker.security import login_backoff
@@ -100,7 +101,7 @@ async def review(
     failure, step = event.failure, item.step
     gate, wait = opened.gate(step.connection), item.outage or OutageWait()
     is_automatic = not (gate.has_breaker or step.guard.has_breaker)
-    is_unauthorized = outage_detection.code_of(failure) == outage_detection.UNAUTHORIZED
+    is_unauthorized = code_of(failure) == outage_detection.UNAUTHORIZED
     if failure.is_login_rejected and is_unauthorized:
         event = await _review_password(gates, item, opened, event, is_automatic=is_automatic)
         failure = event.failure
@@ -259,7 +260,7 @@ async def _fails_without_record(
     item: PerformRequest, opened: OpenedProcess, failure: Failure
 ) -> bool:
     """Send a control request, for a step that has no other record with which to compare."""
-    code = outage_detection.code_of(failure)
+    code = code_of(failure)
     control = await control_requests.response_code(item.step, opened, _TEST_S)
     is_alike = control == code or {code, control} <= GATEWAY_CODES
     # A gateway waits longer for its service than the control request does.

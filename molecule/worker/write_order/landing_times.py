@@ -7,8 +7,8 @@ intent. Only an HTTP server goes on with a request whose sender has left.
 from molecule.definition.process.model import OrderedWrite, WriteOrder
 from molecule.engine.operations import retries
 from molecule.engine.protocol.events import Event, RequestFailed
+from molecule.engine.protocol.http_statuses import GATEWAY_CODES, code_of
 from molecule.model.effect import Effect
-from molecule.worker.attempts.outage_detection import GATEWAY_CODES, code_of
 
 
 def of_request(plans: WriteOrder, plan: OrderedWrite, timeout_ms: int) -> int:

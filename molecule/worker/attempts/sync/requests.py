@@ -20,6 +20,7 @@ from molecule.engine.protocol.events import (
     RequestPerformed,
 )
 from molecule.engine.protocol.failures import Failure
+from molecule.engine.protocol.http_statuses import code_of
 from molecule.engine.protocol.instructions import PerformRequest
 from molecule.model.effect import Blame, Effect, ErrorClass
 from molecule.model.errors import StepError
@@ -131,7 +132,7 @@ class SyncRequests:
 
 def _classified(item: PerformRequest, event: RequestFailed) -> Failure:
     failure = retries.reclassify_unsent(event.failure, sent=event.sent)
-    blame, code = outage_detection.blame_of(failure), outage_detection.code_of(failure)
+    blame, code = outage_detection.blame_of(failure), code_of(failure)
     if failure.blame is None and code == outage_detection.UNAUTHORIZED:
         blame = Blame.CREDENTIAL
     elif failure.blame is None and code == "http_503" and not failure.after_ms:
