@@ -23,6 +23,12 @@ def page_key(key: EffectKey, page: int) -> EffectKey:
     return EffectKey(f"{key}.page{page + 1}") if page else key
 
 
+def page_suffix(key: EffectKey) -> str:
+    """Return the ending that `page_key` has added to a key, if any."""
+    _, found, number = key.rpartition(".page")
+    return found + number if found and number.isdecimal() else ""
+
+
 async def perform_all(
     operation: Operation,
     client: Any,

@@ -102,7 +102,7 @@ class Field:
     parts: Mapping[str, "Field"] | None = field(default=None, kw_only=True, hash=False)
     """For a template field: the fields of its long form. See `group`."""
     effect_key_entry: str = field(default="", kw_only=True)
-    """For a map of headers: the header that the component sets to the effect key."""
+    """For a map of headers: the header whose default is the effect key."""
     since: str = field(default="", kw_only=True)
     """The release that added the field, if it is newer than its component. See `added_in`."""
     values_since: tuple[tuple[str, str], ...] = field(default=(), kw_only=True)
@@ -133,8 +133,8 @@ class Field:
         return replace(self, is_key=True)
 
     def with_effect_key(self, header: str) -> "Field":
-        """Return a copy of a map of headers, in which the component sets `header` itself."""
-        doc = f"{self.doc} To choose the value of `{header}`, set `effect_key`."
+        """Return a copy of a map of headers, in which `header` defaults to the effect key."""
+        doc = f"{self.doc} `{header}` defaults to the effect key."
         return replace(self, doc=doc, effect_key_entry=header)
 
     @classmethod

@@ -393,7 +393,7 @@ SETTINGS: Final = (
     Setting("zero_dates", _WAREHOUSES, "fail"),
     Setting("unbounded_decimals", _WAREHOUSES, "fail"),
     Setting("max_snapshots", ("iceberg.write",), 0),
-    Setting("protect", ("dedup", "diff"), "declared"),
+    Setting("protect", ("dedup", "diff"), respelled={"declared": lambda _: None}),
     Setting("duplicate", ("dedup",), respelled={"tell": lambda _: "report"}),
     Setting("per", _MESSAGES, "message"),
     Setting(

@@ -21,7 +21,7 @@ from molecule.component.config import Config
 from molecule.component.contract import CallContext, ReportSent
 from molecule.component.spec import ConnectorSpec, Example, Field
 from molecule.connector_base.file.outgoing import Outgoing
-from molecule.connector_base.http import foreign_urls, replaced_keys, simple_requests, url_checks
+from molecule.connector_base.http import foreign_urls, idempotency_keys, simple_requests, url_checks
 from molecule.connector_base.http.authentication import challenges, handshakes, windows_logins
 from molecule.connector_base.http.authentication.cookie_sessions import (
     Cookies,
@@ -180,7 +180,7 @@ SPEC: Final = ConnectorSpec(
         "ca_file",
         *proxies.FIELDS,
     ),
-    cautions=lambda settings: url_checks.cautions(settings) + replaced_keys.cautions(settings),
+    cautions=lambda settings: url_checks.cautions(settings) + idempotency_keys.cautions(settings),
     example=Example(config='{base_url: "https://desk.example.com/v1", pool: 10}'),
 )
 """Connectors that extend `Http` extend this declaration."""
@@ -203,7 +203,6 @@ class Http:
         check_headers(self._headers)
         self._query: Mapping[str, str] = {}
         self._failed_logins: FailedLoginHeaders | None = None
-        self.replaced_keys = replaced_keys.ReplacedKeyLog()
         self._credential_reference = settings.optional_text("credential")
         self._auth = read_auth(
             settings.anything("auth"),
@@ -540,7 +539,6 @@ class Http:
             message = "body: stored content is too large to sign with `auth: {type: hmac}`"
             raise StepError(message, error_class=ErrorClass.DATA)
         data, length = _upload(body["content"], call)
-        self.replaced_keys.check(body["headers"], call)
         path = with_default_query(body["path"], self._query) if self._query else body["path"]
         try:
             url = yarl.URL(body.get("foreign_url") or self.base_url + path, encoded=True)
@@ -839,7 +837,7 @@ def _no_response_error(code: str, message: str, state: _RequestState) -> StepErr
 
 
 def _with_call_headers(headers: Mapping[str, str], call: CallContext) -> dict[str, str]:
-    """Add the idempotency key, and the trace headers unless the step set its own."""
+    """Add the idempotency key and the trace headers, unless the step set its own."""
     has_own_trace = call.trace and call.trace.keys() & {name.lower() for name in headers}
     trace = {} if has_own_trace else call.trace
-    return {**headers, **trace, replaced_keys.HEADER: call.effect_key}
+    return {**idempotency_keys.with_key(headers, call), **trace}

@@ -13,6 +13,7 @@ from molecule.component.mappings.empty_fields import for_update
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.writes import APPENDS
+from molecule.connector_base.http import idempotency_keys
 from molecule.connector_base.http.responses.error_responses import check_not_web_page
 from molecule.connectors.odata import declared_writes, urls
 from molecule.connectors.odata.client import OData
@@ -70,6 +71,7 @@ async def send_entity(
     # Microsoft's services refuse a mix of quoted and bare decimals, and read bare ones exactly.
     content = lossless_json.dumps(to_wire(entity, types, client.version))
     call = replace(call, effect_key=EffectKey(f"{call.effect_key}.bare"))
+    headers = idempotency_keys.with_suffix(headers, ".bare")
     return await client.request(method, path, call, headers=headers, content=content)
 
 
@@ -260,7 +262,9 @@ class ODataUpsert(_EntityWrite, Capabilities, standard=True):
             return write_reply(client, method, path, response, self.resource.types)
         # A gateway may repeat its response to an `Idempotency-Key` that it has seen.
         create = replace(call, effect_key=EffectKey(f"{call.effect_key}.create"))
-        reply = await self._post(client, {**body, "entity": body["entity"] | body["key"]}, create)
+        headers = idempotency_keys.with_suffix(body["headers"], ".create")
+        entity = body["entity"] | body["key"]
+        reply = await self._post(client, {**body, "entity": entity, "headers": headers}, create)
         assigned = {name: reply.values[0].get(name, value) for name, value in body["key"].items()}
         if assigned != body["key"]:
             # The service may only have normalized the key, for example with leading zeros.

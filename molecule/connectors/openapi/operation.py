@@ -11,7 +11,7 @@ from molecule.component.contract import CallContext, Operation, Reply, Request, 
 from molecule.component.imported_api import Api, ApiOperation
 from molecule.component.registry import spec_of
 from molecule.component.spec import Field, Spec
-from molecule.connector_base.http import incremental
+from molecule.connector_base.http import idempotency_keys, incremental
 from molecule.connector_base.http.connector import SAFE_METHODS, Http
 from molecule.connector_base.http.responses import body_errors, item_results
 from molecule.connectors.http.paginate import HttpPaginate
@@ -231,8 +231,7 @@ class _Call(HttpRequest, standard=True):
     async def perform(self, client: Http, request: Request, call: CallContext) -> Reply:
         """Send the request, with the effect key in the header that the API declares."""
         if self._adds_key:
-            client.replaced_keys.check(request.body["headers"], call, self._key_header)
-            headers = {**request.body["headers"], self._key_header: call.effect_key}
+            headers = idempotency_keys.with_key(request.body["headers"], call, self._key_header)
             request = Request(request.target, {**request.body, "headers": headers})
         return await super().perform(client, request, call)
 

@@ -94,12 +94,7 @@ def _starts_again(tracker: StepNode, write: StepNode) -> bool:
 
 def _must_not_repeat(every: list[StepNode], tracker: StepNode, write: StepNode) -> bool:
     """Return whether a write outlasts a failure, and another execution would apply it again."""
-    protect = tracker.config.text("protect")
-    if protect == "none" or write.once_per is not None:
-        return False
-    is_declared = write.writes.kind is WriteKind.APPEND or not write.has_default_effect
-    # A request that is `once` only by default may be a lookup or an upsert.
-    if write.effect is Effect.ONCE and not is_declared and protect != "all":
+    if tracker.config.text("protect") == "none" or write.once_per is not None:
         return False
     is_keyed = rereads.relies_on_keys(write) and rereads.is_deduplicated(write)
     is_added = (is_keyed or write.appends_list) and write.effect_key is None

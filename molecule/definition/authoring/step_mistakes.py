@@ -1,7 +1,5 @@
 """Warn about the settings of a single step or trigger that may give a wrong result."""
 
-import re
-
 from molecule.component.conversions import stored_rows
 from molecule.component.imported_api import MayMissPages
 from molecule.definition.authoring.lost_results import LostResults
@@ -79,19 +77,12 @@ def _repeats_record(definition: ProcessDefinition, step: StepNode) -> bool:
 
 
 def _check_effect_key_entry(header: str, headers: YamlNode, where: str, findings: Findings) -> None:
-    entries = {
-        f"{where}.{name}": value
-        for name, value in headers.items.items()
-        if name.lower() == header.lower()
-    }
-    # An expression that builds the whole map has the header as a quoted key.
-    if re.search(rf"[\"']{re.escape(header)}[\"']\s*:", headers.text, re.IGNORECASE):
-        entries[where] = headers
-    for at, value in entries.items():
-        what = f"the step sends its effect key as {header}, whatever this value is"
-        hint = "remove the header, and set the step's `effect_key` instead"
-        position = (value.line, value.column)
-        findings.warn(position, at, what, hint, code=WarningCode.IGNORED_IDEMPOTENCY_KEY)
+    for name, value in headers.items.items():
+        if name.lower() == header.lower() and value.text and "${" not in value.text:
+            what = f"all requests have the same {header}, so the target applies only the first one"
+            hint = "use a field of the record, or remove the header"
+            position = (value.line, value.column)
+            findings.warn(position, f"{where}.{name}", what, hint, code=WarningCode.CONSTANT_KEY)
 
 
 def _check_result_use(

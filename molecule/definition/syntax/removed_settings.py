@@ -46,6 +46,7 @@ _VALUES: Final = {
     "ambiguous_dates": ("warn", "write `allow` to let the database choose the order, or `fail`"),
     "if_duplicate": ("warn", "write `skip`"),
     "missing_fields": ("warn", "delete the line, and list optional fields in `optional_fields`"),
+    "protect": ("declared", "delete the line, and set `effect: pure` on a request that only reads"),
     "rounding": ("warn", "write `allow`"),
     "shape": (
         "auto",
@@ -61,6 +62,9 @@ WARNING_CODES: Final = {
     "ignored_decision": (
         "delete the code, and set `on_reject: continue` on the approval if rejected documents "
         "must still be sent"
+    ),
+    "ignored_idempotency_key": (
+        "delete the code, and also the header if different requests can share its value"
     ),
     "misread_date": "delete the code, because `$toMillis` now fails for a date that does not fit",
     "missing_effect_key": "write `missing_once_per`",

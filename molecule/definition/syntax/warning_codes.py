@@ -12,7 +12,6 @@ class WarningCode(StrEnum):
     # Repeated effects
     FORGOTTEN_KEYS = auto()
     GROWN_FILE = auto()
-    IGNORED_IDEMPOTENCY_KEY = auto()
     MISSING_ONCE_PER = auto()
     PARTIAL_REFUSAL = auto()
     REPEATED_REQUEST = auto()

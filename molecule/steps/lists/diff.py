@@ -64,9 +64,8 @@ _REMOVED_IN_MEMORY_MAX: Final = 100_000
                 required=False,
             ).as_key(),
             "protect": Field.choice(
-                "Which `once` steps do not get a row again after a failed execution: `all`, "
-                "only those `declared` with `effect: once` or as appending, or `none`.",
-                ("all", "declared", "none"),
+                "Which `once` steps do not get a row again after a failed execution.",
+                ("all", "none"),
                 default="all",
             ),
             "max_deletes": Field.any(

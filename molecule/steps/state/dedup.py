@@ -42,9 +42,8 @@ from molecule.model.errors import StepError
                 default="duplicate",
             ),
             "protect": Field.choice(
-                "Which `once` steps do not get a row again after a failed execution: `all`, "
-                "only those `declared` with `effect: once` or as appending, or `none`.",
-                ("all", "declared", "none"),
+                "Which `once` steps do not get a row again after a failed execution.",
+                ("all", "none"),
                 default="all",
             ),
         },

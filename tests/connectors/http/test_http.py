@@ -8,7 +8,6 @@ from typing import Any
 
 import pytest
 from aiohttp import web
-from structlog.testing import capture_logs
 
 from molecule.component.contract import Request
 from molecule.connector_base.http.connector import Http
@@ -117,18 +116,21 @@ async def test_a_post_sends_the_document_as_json_with_its_effect_key(
     assert desk.headers[0]["Content-Type"] == "application/json"
 
 
-async def test_a_key_in_computed_headers_is_replaced_with_one_warning(
-    desk: Desk, client: Http
+@pytest.mark.parametrize(
+    ("headers", "effect_key", "sent"),
+    [
+        ({"Idempotency-Key": "order-7"}, "k", "order-7"),
+        ({"idempotency-key": "order-7"}, "k.page2", "order-7.page2"),
+        ({"Idempotency-Key": ""}, "k", "k"),
+        ({"Idempotency-Key": None}, "k", "k"),
+    ],
+)
+async def test_a_steps_own_idempotency_key_is_sent(
+    desk: Desk, client: Http, headers: dict[str, str | None], effect_key: str, sent: str
 ) -> None:
     step = POST.replace("}", ", headers: '${extra}'}")
-    with capture_logs() as logs:
-        await send(client, step, {"extra": {"Idempotency-Key": "k0"}}, key="k0")
-        assert logs == []
-        for key in ("k1", "k2"):
-            await send(client, step, {"extra": {"idempotency-key": "order-7"}}, key=key)
-    assert [key for _, key, _ in desk.applied] == ["k0", "k1", "k2"]
-    (logged,) = logs
-    assert "set the step's `effect_key`" in logged["reason"]
+    await send(client, step, {"extra": headers}, key=effect_key)
+    assert [key for _, key, _ in desk.applied] == [sent]
 
 
 async def test_a_repeat_sends_the_same_bytes_under_the_same_key(desk: Desk, client: Http) -> None:

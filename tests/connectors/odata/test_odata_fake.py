@@ -138,6 +138,13 @@ async def test_upsert_fails_if_the_service_assigns_its_own_key(fake):
     assert (await failure(fake, "upsert", key={"No": "A"})).error_code == "key_not_kept"
 
 
+async def test_the_creation_of_an_upsert_does_not_reuse_the_steps_idempotency_key(fake):
+    fake.respond(status=404)
+    fake.respond({"No": "A"}, 201)
+    await run(fake, "upsert", key={"No": "A"}, headers={"Idempotency-Key": "a-7"})
+    assert [one.headers["Idempotency-Key"] for one in fake.requests] == ["a-7", "a-7.create"]
+
+
 async def test_a_batch_that_stops_early_or_is_cut_off(fake):
     part = "--b\r\nContent-Type: application/http\r\n\r\nHTTP/1.1 400 Bad\r\n\r\n{}\r\n"
     headers = {"Content-Type": "multipart/mixed; boundary=b"}

@@ -13,7 +13,7 @@ from molecule.definition.syntax import removed_settings
 from molecule.migrations import process_files, process_settings
 
 FILE = "processes/p.yaml"
-DEDUP = "type: dedup, key: id"
+INSERT = "type: sql.insert, key: id"
 
 # The upgrade adds the text between « and », and removes the text between ⟦ and ⟧.
 CASES = {
@@ -21,32 +21,32 @@ CASES = {
 steps:
   # Größe 😀
   - id: a
-    type: dedup
+    type: sql.insert
     key: id  # the order«
-    protect: declared»
+    rounding: allow»
     label: |
       key: u
 
   # The last step has no line break.
   -   id: b
-      type: dedup
+      type: sql.insert
       key: id«
-      protect: declared»""",
-    "flow": f"steps: [{{id: a, label: é😀, {DEDUP}«, protect: declared»,  # why\n  }}]\n",
-    "stated": f"steps: [{{id: a, {DEDUP}, protect: all}}]\n",
-    "empty": "steps:\n- id: a\n  protect:« declared» # open\n  type: dedup\n  key: id",
-    "data": f"steps: [{{id: a, type: message, body: [{{id: a, {DEDUP}}}]}}]\n",
+      rounding: allow»""",
+    "flow": f"steps: [{{id: a, label: é😀, {INSERT}«, rounding: allow»,  # why\n  }}]\n",
+    "stated": f"steps: [{{id: a, {INSERT}, rounding: fail}}]\n",
+    "empty": "steps:\n- id: a\n  rounding:« allow» # open\n  type: sql.insert\n  key: id",
+    "data": f"steps: [{{id: a, type: message, body: [{{id: a, {INSERT}}}]}}]\n",
     "nested steps": f"""\
 steps:
   - id: a
     type: try
     body:
-      - {{id: b, type: log, undo: [{{id: c, {DEDUP}«, protect: declared»}}],
-         verify: {{done_if: x, steps: [{{id: d, {DEDUP}«, protect: declared»}}]}}}}
-      - {{id: f, type: branch, paths: {{x: [{{id: g, {DEDUP}«, protect: declared»}}]}}}}
-      - {{id: h, type: route, paths: {{x: {{steps: [{{id: i, {DEDUP}«, protect: declared»}}]}}}}}}
+      - {{id: b, type: log, undo: [{{id: c, {INSERT}«, rounding: allow»}}],
+         verify: {{done_if: x, steps: [{{id: d, {INSERT}«, rounding: allow»}}]}}}}
+      - {{id: f, type: branch, paths: {{x: [{{id: g, {INSERT}«, rounding: allow»}}]}}}}
+      - {{id: h, type: route, paths: {{x: {{steps: [{{id: i, {INSERT}«, rounding: allow»}}]}}}}}}
     catch:
-      - steps: [{{id: e, {DEDUP}«, protect: declared»}}]
+      - steps: [{{id: e, {INSERT}«, rounding: allow»}}]
 """,
     "renamed": "steps: [{id: a, type: foreach, ⟦at_once⟧«concurrency»: 2, steps: []}]\n",
     "deleted line": "options:\n⟦  pool_scope: process  # why\n⟧  priority: 1\nsteps: []\n",
@@ -90,19 +90,21 @@ def test_only_the_affected_lines_change(name, start, newline):
 
 
 def test_json_stays_json():
-    step = {"id": "a", "type": "dedup", "key": "id", "under_way": "wait"}
-    old = {"molecule": 1, "process": "p", "steps": [step]}
+    old = {"molecule": 1, "process": "p", "steps": [{"id": "a", "type": "guard", "at_once": 2}]}
     assert json.loads(migrated(json.dumps(old, indent=2)).text) == old | {
         "molecule": 2,
-        "steps": [
-            {"id": "a", "type": "dedup", "key": "id", "in_progress": "wait", "protect": "declared"}
-        ],
+        "steps": [{"id": "a", "type": "guard", "concurrency": 2}],
     }
 
 
+def test_a_tracker_that_protected_only_declared_steps_protects_all():
+    step = "{id: a, type: dedup, key: id%s}"
+    assert migrated(process(step % ", protect: declared", 2)).text == process(step % "", 2)
+
+
 def test_a_layout_that_cannot_be_edited_is_given_up_but_not_a_value():
-    text = migrated(process(f"{{id: a, {DEDUP}, when: 1.10, label: '007', protect}}")).text
-    assert '"when": 1.10, "label": "007", "protect": "declared"' in text
+    text = migrated(process(f"{{id: a, {INSERT}, when: 1.10, label: '007', rounding}}")).text
+    assert '"when": 1.10, "label": "007", "rounding": "allow"' in text
 
 
 @pytest.mark.parametrize(("is_of_0_5", "expected"), [(False, "allow"), (True, None)])

@@ -146,12 +146,6 @@ def test_a_procedure_on_sql_server_needs_a_meaning_for_its_status(url, step, is_
     ] * is_refused
 
 
-def test_an_own_idempotency_key_must_be_the_effect_key():
-    header = "headers: {Idempotency-Key: '${id}'}"
-    assert refusals(MANUAL, [PAY], header) == {"ignored_idempotency_key"}
-    assert refusals(MANUAL, [PAY], EFFECT_KEY) == set()
-
-
 @pytest.mark.parametrize("fix", [ONCE_PER, "accept_warnings: [missing_once_per]"])
 def test_a_called_process_is_checked_with_its_callers_source(fix):
     steps = [READ, "{id: run, type: call, process: part}"]

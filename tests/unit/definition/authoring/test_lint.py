@@ -160,19 +160,15 @@ def test_a_post_that_only_asks_wants_its_answer_to_go_somewhere() -> None:
 
 
 @pytest.mark.parametrize("header", ["Idempotency-Key", "idempotency-key"])
-def test_a_header_that_the_effect_key_replaces_gets_a_warning(header) -> None:
+def test_an_idempotency_key_that_all_requests_share_gets_a_warning(header) -> None:
     step = "- {id: pay, type: http.request, connection: desk, method: PUT, %s}"
-    (result,) = lint_warnings(step % f'headers: {{{header}: "${{amount}}"}}')
-    assert "sends its effect key as Idempotency-Key" in result
-    assert "set the step's `effect_key`" in result
-    assert lint_warnings(step % "effect_key: amount, headers: {Accept: text/csv}") == []
+    (result,) = lint_warnings(step % f"headers: {{{header}: fixed}}")
+    assert "all requests have the same Idempotency-Key" in result
+    assert lint_warnings(step % f'headers: {{{header}: "${{amount}}", Accept: text/csv}}') == []
 
 
-def test_a_replaced_header_gets_a_warning_if_it_is_computed_or_comes_from_the_connection() -> None:
+def test_an_idempotency_key_of_a_connection_gets_a_warning() -> None:
     step = "- {id: pay, type: http.request, connection: desk, method: PUT, headers: '%s'}"
-    (result,) = lint_warnings(step % '${$merge([amount, {"idempotency-key": amount}])}')
-    assert "sends its effect key as Idempotency-Key" in result
-    assert lint_warnings(step % '${$merge([amount, {"X-Idempotency-Key": amount}])}') == []
     found = linted(
         processes=f"{HEAD}steps:\n{step % '${extra}'}",
         connections=f"{DESK}options: {{headers: {{IDEMPOTENCY-KEY: fixed}}}}",
@@ -180,7 +176,7 @@ def test_a_replaced_header_gets_a_warning_if_it_is_computed_or_comes_from_the_co
     )
     (warning,) = found.warnings
     assert warning.where == "connections.desk"
-    assert "sends its effect key as Idempotency-Key" in warning.what
+    assert "Idempotency-Key is ignored" in warning.what
 
 
 def test_dedup_wants_to_know_what_becomes_of_the_second_while_the_first_may_fail() -> None:

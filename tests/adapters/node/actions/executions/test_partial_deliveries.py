@@ -123,8 +123,6 @@ async def test_only_a_repair_finishes_a_partly_delivered_row(job, read, writes, 
     ("fields", "dedup", "requests"),
     [
         ({}, {}, 1),
-        ({}, {"protect": "declared"}, 2),
-        ({"effect": "once"}, {"protect": "declared"}, 1),
         ({"effect": "once"}, {"protect": "none"}, 2),
     ],
 )
