@@ -148,7 +148,7 @@ def wait(
     _enter_state(state, execution, _S.WAITING, changes, facts)
     connection_gates.enqueue(state, execution, gate)
     if awaited or reason in record_queues.OWN_WAITS:
-        record_queues.release_key(state, execution, changes)
+        record_queues.on_waiting(state, execution, changes)
     if not has_awaited_signal(execution):
         passed_turns.on_stopped(state, execution, changes)
     if step and state.rules_version >= replay_table.WAITING_STEP:

@@ -6,7 +6,7 @@ from typing import Final
 
 from molecule.component.file_path_conflicts import WritesFiles
 from molecule.definition.analysis import block_members, step_roles
-from molecule.definition.analysis.record_safety import own_source, turns, write_order
+from molecule.definition.analysis.record_safety import kept_turns, own_source, turns, write_order
 from molecule.definition.process.model import ProcessDefinition, StepNode
 from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.warning_codes import WarningCode
@@ -96,17 +96,11 @@ def _may_be_overtaken(definition: ProcessDefinition, step: StepNode) -> bool:
     plan = order.writes.get(step.path)
     if plan is None and _replaces_by_moving(step):
         return not turns.decide(definition, own_source.find(definition)).takes_turns
-    if step.writes.ordering_key:
-        is_unclear = True  # A consumer sees only the order of publication.
-    elif plan is None:
-        is_unclear = step.writes.hides_keys or (
-            step.writes.by_row and step.writes.kind in _CHANGING
-        )
-    else:
-        is_unclear = plan.is_opaque or step.writes.is_partial
+    if not kept_turns.needs_turn_during_wait(definition, step):
+        return False
     earlier = step_roles.before(definition.steps, step.path)
-    # An execution gives up the turn of its record while it waits.
-    return is_unclear and any(one.spec.waits and not one.is_block for one in earlier)
+    # An input with several records gives up its turn in any case.
+    return not kept_turns.keeps_turn(definition) or any(map(step_roles.may_split, earlier))
 
 
 def _combines_due_times(definition: ProcessDefinition, step: StepNode) -> bool:

@@ -15,6 +15,7 @@ from molecule.component.triggering import TRIGGER_PROPERTY, DefaultOrder, Stamp
 from molecule.config import Limits
 from molecule.data.record_journal.journal import key_digest
 from molecule.definition.analysis.record_safety import (
+    kept_turns,
     own_source,
     resent_requests,
     stored_progress,
@@ -170,6 +171,7 @@ def _traits(definition: ProcessDefinition) -> tuple[str, ...]:
         or any(step.reads_batches for step in steps),
         version_traits.DISPATCHES_INPUT: write_order.hands_over_input(definition),
         version_traits.ORDERS_WRITES: bool(order.writes),
+        version_traits.KEEPS_RECORD_TURN: kept_turns.keeps_turn(definition),
         version_traits.ORDERS_MESSAGES: any(step.writes.ordering_key for step in steps),
         version_traits.REPEATS_IN_NEW_RUN: resent_requests.repeats_in_new_run(definition),
         **({order.input_key.trait(): True} if order.input_key else {}),

@@ -15,10 +15,12 @@ from molecule.cluster.state.records.concurrency_key import KeyName
 from molecule.model.naming.ids import ProcessName
 from molecule.model.records import record_labels
 from molecule.model.runtime.execution_states import WaitReason
+from molecule.model.runtime.versions import version_traits
 from molecule.wire.v1 import commands_pb2 as wire
 
 OWN_WAITS: Final = (WaitReason.TIMER, WaitReason.SIGNAL, WaitReason.APPROVAL, WaitReason.DISPATCHED)
 """The waits that a process asks for. A later input of the record may be what ends them."""
+_KEPT_TURN_RULES: Final = 13
 
 
 def derive_key(state: ClusterState, version: Version, command: wire.SubmitExecution) -> str:
@@ -67,6 +69,19 @@ def _queue(
     if destination and list_queues.follows_records(state, version) and not exists(record):
         return list_queues.record_key(digest, destination)
     return record
+
+
+def on_waiting(state: ClusterState, execution: Execution, changes: Changes) -> None:
+    """Release the key of an execution that has started its own wait, unless its writes need it."""
+    is_kept = (
+        state.rules_version >= _KEPT_TURN_RULES
+        and version_traits.KEEPS_RECORD_TURN in run_queues.version_of(state, execution).traits
+        # A list would hold up every record, and a dispatched execution may need the same key.
+        and not execution.concurrency_key.startswith(LISTS)
+        and execution.reason != WaitReason.DISPATCHED
+    )
+    if not is_kept:
+        release_key(state, execution, changes)
 
 
 def release_key(state: ClusterState, execution: Execution, changes: Changes) -> None:

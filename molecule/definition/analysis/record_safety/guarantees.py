@@ -11,6 +11,7 @@ from typing import Final
 from molecule.component.purposes import Purpose
 from molecule.definition.analysis import block_members, inherited_keys, step_roles
 from molecule.definition.analysis.record_safety import (
+    kept_turns,
     key_advice,
     own_source,
     record_parts,
@@ -246,7 +247,10 @@ class _Process:
         if options.concurrency_by is not None or options.overlap not in ("", "allow"):
             yield GuaranteeLine("turns", self._configured_turns())
         elif (key := self._input_key()) is not None:
-            yield GuaranteeLine("turns", self._record_turns(key), traits=(key.trait(),))
+            text = self._record_turns(key)
+            if kept_turns.keeps_turn(self._definition):
+                text += " A run that waits holds up the later ones of its record."
+            yield GuaranteeLine("turns", text, traits=(key.trait(),))
         elif self._may_follow_trigger():
             yield GuaranteeLine("turns", "Runs overlap, unless the trigger orders its events.")
         else:

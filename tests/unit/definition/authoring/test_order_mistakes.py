@@ -23,6 +23,8 @@ WATCH = {"type": "file.watch", "connection": "files", "pattern": "*.csv", "forma
 WATCH |= {"after": {"completed": {"move": "done/"}, "failed": {"move": "failed/"}}}
 WAIT = {"id": "later", "type": "wait", "for": "1m"}
 SCHEDULE = {"id": "later", "type": "wait", "until": "due"}
+SPLIT = {"id": "rows", "type": "split", "path": "rows"}
+SIGNAL = {"id": "wake", "type": "signal.send", "execution": "${ref}", "signal": "paid"}
 COMBINE = {"id": "all", "type": "combine", "by": "id"}
 PUT = {"id": "put", "type": "http.request", "connection": "api", "method": "PUT"}
 PUBLISH = {"id": "put", "type": "queue.put", "queue": "orders", "key": "id"}
@@ -83,14 +85,17 @@ def test_a_transaction_shares_its_versions_only_with_one_of_the_same_name():
     ("job", "found"),
     [
         (process(VERSIONED, UPSERT | {"id": "more", "table": "u"}), {"more": CODES[0]}),
-        (process(WAIT, PUT | {"path": "/orders/${id}/state"}), {"put": "overtaken_write"}),
+        (process(WAIT, PUT | {"path": "/orders/${id}/state"}), {}),
+        (process(SCHEDULE, PUT | {"path": "/orders/${id}/state"}), {"put": "overtaken_write"}),
         (process(WAIT, PUT | {"path": "/orders/${id}"}), {}),
         (process(WAIT, PUT | {"path": "/orders/${id}/state", "source_version": "v"}), {}),
         (process(PUT | {"path": "/orders/${id}/state"}), {}),
         (process(MOVE | {"if_exists": "replace"}), {"move": "overtaken_write"}),
         (process(MOVE | {"if_exists": "replace"}, options={"concurrency": {"by": "b"}}), {}),
         (process(MOVE), {}),
-        (process(WAIT, PUBLISH), {"put": "overtaken_write"}),
+        (process(WAIT, PUBLISH), {}),
+        (process(SPLIT, WAIT, PUBLISH), {"put": "overtaken_write"}),
+        (process(SIGNAL, WAIT, PUBLISH), {"put": "overtaken_write"}),
         (process(PUBLISH), {}),
         (process(SCHEDULE, COMBINE, PUT | {"path": "/lists/${$[0].id}"}), {"put": CODES[1]}),
         (process(COMBINE, SCHEDULE, PUT | {"path": "/lists/${$[0].id}"}), {}),

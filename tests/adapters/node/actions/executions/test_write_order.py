@@ -83,6 +83,38 @@ async def test_a_backlog_delivers_every_state_of_a_record_in_order(tmp_path, wri
         assert list(shop.sql("SELECT n FROM seen")) == [(n,) for n in range(5)]
 
 
+SLOW = {"id": "later", "type": "wait", "for": "1m", "when": "n = 1"}
+WITH_RESULT = STATEMENT | {"output": {"into": "stored"}}
+
+
+@pytest.mark.parametrize(
+    ("write", "seen"), [(WITH_RESULT, [9, 1, 2]), (UPSERT, [9, 2])], ids=["needed", "skipped"]
+)
+async def test_a_wait_holds_up_its_record_only_if_its_write_cannot_be_skipped(
+    tmp_path, write, seen
+):
+    async with shop_with(tmp_path, SLOW, write) as shop:
+        turns = shop.node.interleave(0)
+        for id_, n in ((1, 1), (2, 9), (1, 2)):
+            await turns.advance(200, only=await shop.node.submit({"id": id_, "n": n}))
+        await shop.node.settle()
+        assert [n for (n,) in shop.sql("SELECT n FROM seen")] == seen
+        assert (shop.node.unfinished(), await shop.open_failures()) == ([], [])
+
+
+async def test_runs_that_count_in_a_persistent_variable_lose_no_update(tmp_path):
+    count = {"id": "count", "type": "variable.set", "set": {"runs": "$variables.runs + 1"}}
+    write = UPSERT | {"values": {"id": "id", "n": "$variables.runs"}}
+    async with shop_with(tmp_path, UPSERT) as shop:
+        shop._process["variables"] = {"runs": {"initial": 0, "persist": True}}
+        await shop.deploy(count, write)
+        shop.node.interleave(0)
+        for id_ in range(1, 6):
+            await shop.node.submit({"id": id_})
+        await shop.node.settle()
+        assert shop.rows() == [(n, n) for n in range(1, 6)]
+
+
 async def test_different_records_overlap_without_a_further_commit(tmp_path):
     async with shop_with(tmp_path, UPSERT) as shop:
         names, kinds = [await shop.node.submit({"id": n, "n": n}) for n in range(4)], set()
