@@ -14,7 +14,7 @@ def build(settings, step=MAP):
     head = "molecule: 2\nowner: a@example.com\nprocess: "
     files = {
         "processes/p.yaml": f"{head}p\nsteps: [{{id: s, {step}}}]\n"
-        f"trigger: {{type: http.listen, path: '/a/{{id}}', {settings}}}",
+        f"trigger: {{type: http.listen, path: '/a/{{id}}', dedup: none, {settings}}}",
         "processes/sub.yaml": f"{head}sub\nsteps: [{{id: s, {READ}}}]\ntrigger: {{type: called}}",
         "connections/files.yaml": "{connection: files, connector: file}",
         "connections/api.yaml": "{connection: api, connector: http}",

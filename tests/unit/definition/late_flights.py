@@ -50,6 +50,7 @@ steps:
         method: POST
         path: /late
         effect: once
+        accept_warnings: [missing_once_per]
         timeout: 5s
         retry: {max: 5, first: 1s, cap: 1m, errors: [transient.definite], outage_wait: true}
         verify:

@@ -13,7 +13,7 @@ from tests.unit.definition.late_flights import FILES, ROW
 def test_the_example_builds_with_its_options() -> None:
     built = build(FILES, "dev", REGISTRY)
     assert built.findings == ()
-    assert {each.code for each in built.warnings} == {"missing_once_per"}
+    assert built.warnings == ()
     (version,) = built.versions
     assert (version.process, version.trigger_on) == ("late-flights", True)
     options = version.options

@@ -25,7 +25,7 @@ STEPS = {
 
 
 def linted(schema, steps):
-    trigger = f"{{type: http.listen, path: /p, schema: {schema}}}"
+    trigger = f"{{type: http.listen, path: /p, dedup: none, schema: {schema}}}"
     text = f"molecule: 2\nprocess: p\nowner: me\ntrigger: {trigger}\nsteps: [{steps}]"
     return lint({**FILES, "processes/p.yaml": text.encode()}, REGISTRY, Limits())
 

@@ -18,7 +18,8 @@ from tests.unit.definition.authoring.test_overwritten_files import FILES, REGIST
 )
 def test_the_field_is_suggested_only_where_it_matters(per, effect, expected):
     step = f"{{id: d, type: file.delete, connection: f, timeout: 5s, path: a, effect: {effect}}}"
-    text = f"molecule: 2\nprocess: p\nowner: me\n{WATCH % per}steps: [{step}]"
+    head = "molecule: 2\nprocess: p\nowner: me\naccept_warnings: [missing_once_per]\n"
+    text = f"{head}{WATCH % per}steps: [{step}]"
     result = lint({**FILES, "processes/p.yaml": text.encode()}, REGISTRY, Limits())
     assert result.faults == ()
     assert sum("if_grown" in one.hint for one in result.suggestions) == expected

@@ -190,7 +190,11 @@ def test_any_document_leaves_an_inspection_without_an_error():
             "http.request, connection: desk, method: POST, effect: once",
             0,
         ),
-        ("mail.fetch, connection: mail", "mail.send, connection: mail, to: a@example.com", 0),
+        (
+            "mail.fetch, connection: mail",
+            "mail.send, connection: mail, to: a@example.com, once_per: {mail: id}",
+            0,
+        ),
     ],
 )
 def test_verify_is_suggested_only_for_a_target_that_the_process_can_ask(read, write, count):

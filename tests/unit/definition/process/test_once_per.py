@@ -30,7 +30,7 @@ def findings(*steps):
         ([post(more="once_for: 1d")], "requires `once_per`"),
         ([post(more=f"{KEY}, effect: idempotent")], "requires effect once"),
         ([READ, post(), MARK], "the step 'read' can read a record again"),
-        ([READ[:-1] + ", cursor: n}", post()], "a cursor outputs its last rows again"),
+        ([READ[:-1] + ", cursor: n}", post()], "the cursor brings that row to this step again"),
     ],
 )
 def test_a_missing_or_invalid_key_is_reported(steps, message):
