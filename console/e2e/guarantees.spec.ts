@@ -8,6 +8,7 @@ const steps = (name: string) => `steps:
     method: POST
     on_error: dead_letter
     path: /payments
+    accept_warnings: [missing_once_per]
   - {id: book, type: http.request, connection: ${name}, method: PUT, path: "/ledger/\${id}"}
 `;
 
@@ -39,15 +40,20 @@ test("the designer, the plan and the process's page show the guarantees", async 
   await page.goto(`/processes/${environment}/${process}`);
   await button("Edit").click();
   await button("Start a new draft").click();
+  await button("YAML").click();
+  await page.getByRole("textbox", { name: "Process YAML" }).getByText("accept_warnings").click();
+  await page.keyboard.press("End");
+  await page.keyboard.press("Shift+Home");
+  await page.keyboard.press("Delete");
+  await button("YAML").click();
   await page.getByRole("button", { name: /^1 error/ }).click();
-  await expect(page.getByRole("region", { name: "Problems" })).toContainText("missing_once_per");
+  const problems = page.getByRole("region", { name: "Problems" });
+  await problems.getByRole("button", { name: /missing_once_per/ }).click();
   await button("Guarantees").click();
   await expect(topic("once")).toContainText("at most once within one run");
 
-  await button("YAML").click();
-  await page.getByRole("textbox", { name: "Process YAML" }).getByText("/payments").click();
-  await page.keyboard.press("End");
-  await page.keyboard.insertText("\n    once_per: {payment: id}");
+  await page.getByRole("textbox", { name: "Which field identifies a record?" }).fill("id");
+  await button("Send each record once").press("Enter");
   await expect(topic("once")).toContainText("pay: Sends one request for each id in 400 days");
   await expect(topic("unprotected")).not.toContainText("pay:");
   await expectAccessible(page);

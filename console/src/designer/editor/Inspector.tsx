@@ -3,6 +3,7 @@ import { useDeferredValue, useState } from "react";
 import type { ReactNode } from "react";
 import { appearanceOf, fullTitle, namesOf, PLACEHOLDER_APPEARANCE } from "@/diagram/appearance";
 import type { Fields, KeyPath } from "@/process/document";
+import { setValue } from "@/process/edit";
 import { isLong, PLACEHOLDER, startsWith, TRIGGER } from "@/process/model";
 import type { Step } from "@/process/model";
 import { Button, IconButton, Notice } from "@/ui";
@@ -12,6 +13,7 @@ import { Prose } from "../forms/Hint";
 import { useProfileWebhook } from "../forms/listener/useProfileWebhook";
 import { fieldsOf, findComponent, settingsIn } from "../forms/sections";
 import { StepForm } from "../forms/StepForm";
+import { RepeatQuestion } from "../guarantees/RepeatQuestion";
 import { remove } from "./actions";
 import type { Editing } from "./actions";
 import styles from "./editor.module.css";
@@ -102,7 +104,10 @@ export function Inspector(props: Props) {
   const required = component ? fieldsOf(component.fields).filter((each) => each.isRequired) : [];
   const isMarked = ({ message }: Problem) =>
     required.some(({ name }) => message.startsWith(`${name} is missing`));
-  const notices = own.filter((each) => !isAtField(each) && !isMarked(each)).slice(0, NOTICES_MAX);
+  const question = isLocked ? undefined : own.find(({ asks }) => asks);
+  const notices = own
+    .filter((each) => each !== question && !isAtField(each) && !isMarked(each))
+    .slice(0, NOTICES_MAX);
   const problems = own
     .filter(isAtField)
     .map((each) => ({ path: each.keyPath.slice(keyPath.length), message: each.message }));
@@ -110,6 +115,11 @@ export function Inspector(props: Props) {
   const settings = settingNames(catalog, component, kind);
   const onChange = (path: KeyPath, next: unknown) =>
     editing.store.setField([...keyPath, ...path], next);
+  const withFields = (text: string, fields: Fields) =>
+    Object.entries(fields).reduce(
+      (edited, [key, next]) => setValue(edited, [...keyPath, key], next),
+      text,
+    );
   return (
     <section className={styles.inspector} aria-label="Settings">
       <header>
@@ -186,8 +196,18 @@ export function Inspector(props: Props) {
           )}
         </fieldset>
       </div>
-      {!isPlaceholder && notices.length > 0 && (
+      {!isPlaceholder && (question || notices.length > 0) && (
         <footer>
+          {question?.asks && (
+            <RepeatQuestion
+              key={snapshot.selectionKey}
+              setting={question.asks}
+              process={snapshot.process.name}
+              step={step?.path}
+              value={value}
+              onAnswer={(fields) => editing.store.edit((text) => withFields(text, fields), keyPath)}
+            />
+          )}
           {notices.map(({ severity, message }, index) => (
             <Notice key={index} tone={severity === "error" ? "danger" : "warning"}>
               <Prose text={message} />{" "}

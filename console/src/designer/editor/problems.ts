@@ -8,6 +8,8 @@ import { useCan } from "@/app/session";
 import type { CardProblem } from "@/diagram/ProcessDiagram";
 import type { KeyPath } from "@/process/document";
 import { parseProcess, pathAtOffset } from "@/process/model";
+import { keySettingOf } from "../guarantees/repeats";
+import type { KeySetting } from "../guarantees/repeats";
 
 const PAUSE_MS = 400;
 
@@ -20,6 +22,8 @@ export interface Problem {
   /** The path of the step, or `TRIGGER`. */
   path?: string;
   keyPath: KeyPath;
+  /** The setting with which the step or trigger must name its record. */
+  asks?: KeySetting;
 }
 
 export interface LintResult {
@@ -66,7 +70,8 @@ export function locate(findings: Schema<"FindingShape">[], file: string, text: s
       index ? Number(index) : key,
     );
     const location = `${id ? `${id}, line` : "Line"} ${line.number}`;
-    return { severity, message, location, range: { from, to: from + token.length }, path, keyPath };
+    const range = { from, to: from + token.length };
+    return { severity, message, location, range, path, keyPath, asks: keySettingOf(finding) };
   });
 }
 

@@ -196,7 +196,9 @@ def _gets_records_of_files(definition: ProcessDefinition, earlier: list[StepNode
 
 def _fix(definition: ProcessDefinition, step: StepNode, repeat: _Repeat) -> str:
     if step.appends_list:
-        return "merge the rows by their key instead of appending them"
+        return (
+            "merge the rows by their key instead of appending them, as in `mode: merge, key: [id]`"
+        )
     if step.effect is Effect.ONCE and not step.capabilities.writes_jointly:
         hint = key_advice.with_choice(step, _CHANGE_HINT if repeat.is_change else _HINT)
         return hint + "; if the request only reads, set `effect: pure`" * step.is_over_http
