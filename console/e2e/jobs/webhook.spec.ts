@@ -139,11 +139,17 @@ test("a new user builds the order webhook from nothing", async ({
   await user.type(page.getByRole("textbox", { name: "Path", exact: true }), "/orders");
   await expect(page.getByRole("group", { name: "Body" })).toBeVisible();
   await expect(field(page, "Encode path")).toHaveCount(0);
+  await user.click(page.locator("[data-trigger]"));
+  await user.type(
+    page.getByRole("textbox", { name: "Which field identifies a request?" }),
+    "order.number",
+  );
+  await user.press("Run each request once");
   const { url, headers } = await deploy(page, user);
 
   await expect(await request.post(url, { headers, data: ORDER })).toBeOK();
   expect(await arrived("orders")).toEqual([MAPPED_ORDER]);
   await user.click(page.getByRole("link", { name: "See executions" }));
   await expect(page.getByRole("row", { name: ORDER.order.number })).toContainText("Completed");
-  expect(user.clicks).toBeLessThanOrEqual(40);
+  expect(user.clicks).toBeLessThanOrEqual(43);
 });

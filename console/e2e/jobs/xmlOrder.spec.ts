@@ -100,6 +100,9 @@ test("a new user posts XML orders as JSON, from a sample with one line", async (
   await user.type(field("Folder"), cluster.folder);
   await saveConnection();
 
+  await user.click(page.locator("[data-trigger]"));
+  await user.press("Requests have no such field");
+
   await user.press("Deploy");
   await user.click(page.getByRole("dialog").getByRole("button", { name: "Deploy", exact: true }));
   const deployed = page.getByRole("dialog", { name: /is deployed/ });
@@ -130,5 +133,5 @@ test("a new user posts XML orders as JSON, from a sample with one line", async (
   const reports = errorLines(cluster.folder);
   expect(reports).toEqual([expect.stringContaining("PO-3")]);
   expect(reports[0]).toContain("must be positive");
-  expect(user.clicks).toBeLessThanOrEqual(40);
+  expect(user.clicks).toBeLessThanOrEqual(42);
 });

@@ -195,6 +195,7 @@ def _gets_records_of_files(definition: ProcessDefinition, earlier: list[StepNode
 
 
 def _fix(definition: ProcessDefinition, step: StepNode, repeat: _Repeat) -> str:
+    """Return the advice, from whose example the designer reads which setting to ask for."""
     if step.appends_list:
         return (
             "merge the rows by their key instead of appending them, as in `mode: merge, key: [id]`"
