@@ -274,9 +274,8 @@ class Interpreter:
         if variables.phase is Phase.LOADING and not run.paused and not run.is_closing:
             persistent_variables.finish_loading(run, variables)
             _place_inputs(run)
-        elif (
-            persistent_variables.must_save(run, variables)
-            and commits.attempt_outcome(run)[0] is completed
+        elif persistent_variables.must_save(run, variables) and commits.saves_progress(
+            run, commits.attempt_outcome(run)[0]
         ):
             persistent_variables.start_saving(run, variables, commits.result(run, completed, None))
         else:

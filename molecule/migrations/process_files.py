@@ -226,6 +226,7 @@ def _migrate_process(
             editor.set(part, ("table_rules",), "cascade")
     _keep_sending_rejections(editor, root)
     _keep_returned_files_newest(editor, root)
+    _keep_shared_catches(editor, root)
     _migrate_accepted_warnings(editor, root)
 
 
@@ -245,6 +246,16 @@ def _keep_returned_files_newest(editor: _Editor, root: YamlNode) -> None:
     is_accepted = any("returned_file" in _accepted(one) for one in parts)
     if is_watch and is_accepted and not parts[0].has("if_same_name"):
         editor.set(parts[0], ("if_same_name",), "newest")
+
+
+def _keep_shared_catches(editor: _Editor, root: YamlNode) -> None:
+    """Let a `try` that accepted `shared_catch` still send all its documents to the catch."""
+    parts = [Part("", "", (), root, root), *_steps(root.items.get("steps"), ("steps",), root, "")]
+    accepting = [one.path for one in parts if "shared_catch" in _accepted(one)]
+    for part in parts:
+        is_accepted = any(part.path[: len(path)] == path for path in accepting)
+        if part.type == "try" and is_accepted and not part.has("each"):
+            editor.set(part, ("each",), value=False)
 
 
 def _migrate_accepted_warnings(editor: _Editor, root: YamlNode) -> None:

@@ -221,12 +221,14 @@ def _passed_steps(profile: RepairProfile, letter: DeadLetter) -> set[str]:
     # If a whole block failed, its steps ran for other documents derived from this one. A `repeat`
     # reports itself as the failed step after its iterations; other blocks do so only before.
     is_block = held is not None and (held is not failed or held.is_loop)
+    # The other parts of a split record have passed the step at which one of them failed.
+    may_be_done = letter.may_be_done or (held is not None and held.index < last)
     return set(held.ran_anyway if held else ()) | {
         one.path
         for one in profile.steps.values()
         if _is_single(one)
         if one.index < last
-        or (one.index == last and letter.may_be_done and not letter.is_unreadable)
+        or (one.index == last and may_be_done and not letter.is_unreadable)
         or (is_block and not letter.is_unreadable and one.path.startswith(f"{letter.stood_at}/"))
     }
 

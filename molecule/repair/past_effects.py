@@ -14,6 +14,7 @@ from molecule.model.effect import (
     COMPENSATION_PREFIX,
     KEYS_RESERVED,
     PARTIAL_CODES,
+    PROGRESS_SAVED,
     VARIABLES_SAVED,
     Effect,
 )
@@ -49,6 +50,8 @@ class PastEffects:
     read_digests: dict[str, str] = field(default_factory=dict)
     """For a single execution, a digest of the rows that each step has read."""
     has_saved_variables: bool = False
+    has_saved_progress: bool = False
+    """Whether a failed execution has moved its cursors, as if it had completed."""
     is_complete: bool = True
     was_interrupted: bool = False
     """Whether an execution was stopped without reporting its latest idempotent steps."""
@@ -83,6 +86,7 @@ class PastEffects:
         self.offers_again |= other.offers_again
         self.reserves_keys |= other.reserves_keys
         self.has_saved_variables |= other.has_saved_variables
+        self.has_saved_progress |= other.has_saved_progress
         self.is_complete &= other.is_complete
         self.was_interrupted |= other.was_interrupted
 
@@ -117,6 +121,7 @@ def summarise(events: Iterable[Mapping[str, Any]], *, refused_step: str = "") ->
         elif kind == "taken_back":
             past.undone[facts["step"]] = None
         past.has_saved_variables |= kind == VARIABLES_SAVED
+        past.has_saved_progress |= kind == PROGRESS_SAVED
         past.is_complete &= kind != "truncated"
     past.keyed = frozenset(step for steps in intents.values() for step in steps) - unkeyed
     for key, steps in intents.items():

@@ -283,12 +283,18 @@ def _prefers_rerun(case: Case) -> bool:
     if case.letter is not None:
         # The stored document has the values that the earlier version has mapped.
         held = case.profile.steps.get(case.letter.stood_at)
-        is_remapped = bool(case.version and held and held.rewinds_to) and not case.is_load
+        former = (case.former_profile or case.profile).steps.get(case.letter.stood_at)
+        is_remapped = bool(case.version and held and held.rewinds_to)
+        if case.is_load:
+            # Running a whole load again is worth it only for a row that cannot arrive otherwise.
+            is_changed = bool(held and former and held.mapping != former.mapping)
+            is_remapped &= is_changed and not lookups.fresh_start(case, case.letter.stood_at)
         return case.is_part or is_remapped or lookups.needs_input(case, case.letter.stood_at)
     step = case.position.step
     if lookups.stale(case.profile, step) or lookups.needs_input(case, step):
         return True
-    return bool(case.version) or case.is_resumed or (case.has_bad_data and case.is_load)
+    was_tried = case.is_resumed or case.is_part
+    return bool(case.version) or was_tried or (case.has_bad_data and case.is_load)
 
 
 def _severity(candidate: Plan) -> tuple[bool, int, bool]:

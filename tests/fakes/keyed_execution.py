@@ -10,6 +10,7 @@ from molecule.model.codec import payload
 from molecule.model.naming.ids import Digest, ExecutionId
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
+from molecule.worker.node_client.assignment_client import add_progress
 from molecule.worker.node_client.cluster_operations import ClusterOperations
 from tests.fakes.executions import Execution
 from tests.unit.cluster.builders import Replica
@@ -99,6 +100,9 @@ class KeyedExecution(Execution):
         values: dict[str, Any] = {"awaited": awaited}
         if item.documents:
             values["result"] = c.Payload(inline=payload.encode_documents(item.documents))
+        if item.held is not None:
+            add_progress(end := c.EndAttempt(), item, (), self.limits)
+            values["held_back"] = end.held_back
         self.replica.end(self.name, self._token, item.state.value, **values)
         return finish
 

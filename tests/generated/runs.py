@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 from molecule.config import Limits
 from molecule.engine.protocol.events import RequestFailed, RequestPerformed
 from molecule.engine.protocol.failures import Failure
-from molecule.model.effect import ErrorClass
+from molecule.model.effect import Blame, ErrorClass
 from molecule.worker.steps.in_memory import result_of
 from tests.fakes.batched_execution import BatchedExecution
 from tests.fakes.executions import documents
@@ -87,7 +87,7 @@ class _Run(BatchedExecution):
         if item.step.id == self._down:
             self._requests_left -= 1
             if self._requests_left < 0:
-                failure = Failure(ErrorClass.PERMANENT, _OUTAGE, "the target is down")
+                failure = Failure(ErrorClass.PERMANENT, _OUTAGE, "it is down", blame=Blame.TARGET)
                 return RequestFailed(item.call, at_ms, 10, failure, False)
         event = super()._perform(item, at_ms)
         if isinstance(event, RequestPerformed):

@@ -6,7 +6,6 @@ trigger: {type: manual}
 steps:
   - id: booking
     type: try
-    each: true
     body:
       - {id: book, type: http.request, connection: carriers, method: PUT, path: "/parcels/${number}", timeout: 10s}
       - {id: label, type: file.write, connection: files, path: "labels/${number}.json", timeout: 10s}

@@ -20,7 +20,7 @@ def exception(options: Element, values: Values, *, is_called: bool) -> Step:
         if values.state.in_try and not values.state.is_single:
             values.review(
                 "a catch receives only this document, but Boomi fails all documents of the path",
-                "remove `each` from the `try` to catch them all",
+                "set `each: false` on the `try` to catch them all",
             )
         return {"type": "raise", "code": PROCESS_ERROR, "message": message}
     if is_called:

@@ -309,6 +309,11 @@ FIELDS: Final[dict[str, int]] = {
 }
 """The fields, as `Message.field`, that are cleared from a command under an earlier version."""
 
+# ---- Release 0.9.0
+
+PROGRESS_PAST_FAILURES: Final = 13
+"""An execution that has failed only because of its dead letters saves its progress."""
+
 
 # ---- Stored data that is older than a rule
 

@@ -119,7 +119,7 @@ def _after_paths(step: StepNode, cause: Cause, causes: dict[str, Cause]) -> Caus
 
 def _after_block(block: StepNode, cause: Cause, causes: dict[str, Cause]) -> Cause:
     declared, is_loop = block.capabilities, block.spec.per == "block:each"
-    takes_one = declared.each or (is_loop and block.component.size == 1)
+    takes_one = is_loop and block.component.size == 1
     ends: dict[str, Cause] = {}
     for name, steps in block.paths.items():
         is_handler = bool(block.spec.catch_path) and name != "body"

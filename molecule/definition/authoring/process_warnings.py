@@ -25,7 +25,7 @@ def find(definition: ProcessDefinition, root: YamlNode, *, limit: int) -> list[F
     """Return the warnings for a process whose YAML is `root`, including the accepted ones."""
     findings = Findings(definition.file, limit=limit)
     step_mistakes.warn(definition, root, findings)
-    list_mistakes.warn(definition, root, findings)
+    list_mistakes.warn(definition, findings)
     overwritten_files.warn(definition, findings)
     combined_files.warn(definition, findings)
     text_output.warn(definition, findings)

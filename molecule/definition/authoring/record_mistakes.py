@@ -7,7 +7,6 @@ from molecule.definition.analysis import block_members, step_roles
 from molecule.definition.analysis.record_safety import (
     key_advice,
     own_source,
-    record_parts,
     record_risks,
     shared_keys,
     turns,
@@ -38,7 +37,7 @@ def warn(definition: ProcessDefinition, findings: Findings) -> None:
             hint = "name its record, as in `ask_once_per: {invoice: invoice_no}`"
             code = WarningCode.BLOCKING_RECORD
             findings.warnings.append(OptionalAdvisory(*place, step.path, what, hint, code))
-    for step, code, what, hint in _of_two_steps(definition, steps):
+    for step, code, what, hint in _of_two_steps(definition):
         place = (step.place.file, step.place.line, step.place.column)
         findings.warnings.append(OptionalAdvisory(*place, step.path, what, hint, code))
     for step in block_members.in_place_of_blocks(steps):
@@ -48,7 +47,7 @@ def warn(definition: ProcessDefinition, findings: Findings) -> None:
 
 
 def _of_two_steps(
-    definition: ProcessDefinition, steps: list[StepNode]
+    definition: ProcessDefinition,
 ) -> Iterator[tuple[StepNode, WarningCode, str, str]]:
     for step, first in shared_keys.find(definition):
         what = (
@@ -58,13 +57,6 @@ def _of_two_steps(
         hint = key_advice.for_shared_key(definition, step)
         hint += "; accept this warning only if the second step must write nothing"
         yield step, WarningCode.SHARED_EFFECT_KEY, what, hint
-    for step in steps:
-        if parts := record_parts.marked_without_part(definition, step):
-            what = (
-                f"if this step fails for one part of a record, {parts.write.path!r} still runs "
-                "for that record"
-            )
-            yield step, WarningCode.PARTIAL_RECORD, what, record_parts.advice(parts)
 
 
 def _blocks_other_records(
@@ -79,15 +71,6 @@ def _blocks_other_records(
 def _of_request(
     definition: ProcessDefinition, source: SourceProfile | None, step: StepNode
 ) -> _Mistakes:
-    if step.has_default_on_error and record_risks.stops_later_records(definition, source, step):
-        parts = record_parts.find(definition, step)
-        yield (
-            WarningCode.BLOCKING_RECORD,
-            "one record that the target always refuses stops all later records, in every run",
-            f"{record_parts.advice(parts)}; to stop instead, set `on_error: fail`"
-            if parts
-            else "set `on_error: dead_letter`, or `on_error: fail` to confirm this",
-        )
     if record_risks.may_be_partly_refused(definition, step):
         yield (
             WarningCode.PARTIAL_REFUSAL,

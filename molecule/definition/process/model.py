@@ -318,6 +318,18 @@ class StepNode:
             yield from inner.all_steps()
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class FailureReach:
+    """What depends on a document that fails at one step; see `record_safety/bad_records.py`."""
+
+    split: str = ""
+    """The step whose input is the record of which the document is a part."""
+    needs_list: bool = False
+    """Whether a later step makes a total, a file or a replacement out of the whole list."""
+    needs_order: bool = False
+    """Whether the documents become messages whose consumer relies on their order."""
+
+
 @dataclass(frozen=True, slots=True)
 class MaxFailed:
     """The number or percentage of documents that may fail before the execution is FAILED."""
@@ -741,6 +753,10 @@ class ProcessDefinition:
     flow: RecordFlow = field(default_factory=RecordFlow)
     progress: ProgressPlan = field(default_factory=ProgressPlan)
     field_checks: FieldChecks = field(default_factory=FieldChecks, init=False, compare=False)
+    failure_reaches: dict[str, FailureReach] = field(
+        default_factory=dict, init=False, compare=False, repr=False
+    )
+    """By step path. The first execution that needs them fills them in, so builds do not pay."""
     batching: BatchingPlan = field(default=BatchingPlan(), kw_only=True)
     write_order: WriteOrder = field(default_factory=WriteOrder, kw_only=True, compare=False)
     partial_writes: Mapping[str, PartialWrite] = field(default_factory=dict, kw_only=True)

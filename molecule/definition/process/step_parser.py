@@ -21,6 +21,7 @@ from molecule.component.registry import Component, Registry
 from molecule.component.spec import Spec
 from molecule.component.writes import UNDECLARED, declared_by
 from molecule.definition.analysis import block_members
+from molecule.definition.analysis.record_safety import bad_records
 from molecule.definition.imported.profile_references import ProfileReferences
 from molecule.definition.process import (
     accepted_warnings,
@@ -262,8 +263,9 @@ class StepParser:
         catches = self._catches(node, spec, where, nested_scope, fields)
         paths |= (called or {}) | _catch_paths(catches)
         declared = spec.fields
-        if scope.message_batch and spec.catch_path and "each" in declared:
-            declared = {**declared, "each": replace(declared["each"], default=True)}
+        if spec.catch_path and "each" in declared and not scope.message_batch:
+            is_each = not bad_records.fails_as_one(paths)
+            declared = {**declared, "each": replace(declared["each"], default=is_each)}
         config = self.reader.config(
             node,
             declared,

@@ -70,7 +70,9 @@ WARNING_CODES: Final = {
     "missing_effect_key": "write `missing_once_per`",
     "repeated_append": "write `missing_once_per`",
     "omitted_column": "delete the code, because a file now has a column for each mapped field",
+    "partial_record": "delete the code, because a record is now set aside with its failed part",
     "returned_file": "delete the code, and set `if_same_name: newest` on the trigger",
+    "shared_catch": "delete the code, and set `each: false` if the `try` must catch all or nothing",
     "shared_session": "delete the code, because runs that rely on a session now take turns",
     "uncleared_field": (
         "delete the code, and set `partial: true` on the mapping if an update must leave a field "

@@ -210,10 +210,10 @@ class Committer:
         environment_values.release_if_unneeded(run)
         source_checks.store_rows(run)
         checkpoint = self._checkpoint(run) if is_resumable else None
-        is_held = bool(run.held) and state is ExecutionState.COMPLETED and not run.facts.part_of
+        is_held = bool(run.held) and saves_progress(run, state) and not run.facts.part_of
         if is_held:
             undelivered_rows.record_in_timeline(run)
-        if state is ExecutionState.FAILED:
+        if state is ExecutionState.FAILED and not is_held:
             partial_deliveries.on_failed(run)
         is_kept = state is ExecutionState.FAILED and run.facts.keeps_resume_point
         updates, run.unsent = run.unsent, UnsentUpdates()
@@ -302,6 +302,17 @@ def attempt_outcome(run: Run) -> tuple[ExecutionState, Failure | None, int]:
     is_over = run.has_ended or all(root.dropped or root.inner is None for root in run.roots)
     invariant(is_over, "the execution would complete while documents are still in progress")
     return ExecutionState.COMPLETED, None, 0
+
+
+def saves_progress(run: Run, state: ExecutionState) -> bool:
+    """Return whether an attempt that ends in this state moves its cursors and bookmarks.
+
+    One bad record would otherwise hold them for ever. Its dead letter keeps it instead.
+    """
+    has_only_bad_records = run.held.has_bad_records and run.failure is None and not run.undoable
+    return state is ExecutionState.COMPLETED or (
+        state is ExecutionState.FAILED and has_only_bad_records
+    )
 
 
 def _reason(

@@ -74,6 +74,8 @@ class FrameDecoder:
         sequence.unmatched_depth = tree.get("unmatched")
         sequence.left = tree.get("left", 0)
         sequence.is_incomplete = tree.get("lacks", False)
+        if "records" in tree:
+            sequence.records = {step: self.documents(part) for step, part in tree["records"]}
         if self.variables is not None:
             sequence.state_at_start = self.variables.of_step(tree.get("variables"))
         if "inner" in tree:

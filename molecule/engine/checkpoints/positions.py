@@ -340,6 +340,8 @@ class _FrameEncoder:
             tree["left"] = sequence.left
         if sequence.is_incomplete:
             tree["lacks"] = True
+        if sequence.records:
+            tree["records"] = self._named(sequence.records)
         if sequence.error is not None:
             tree["error"] = sequence.error.to_dict()
         if sequence.dropped:

@@ -3,7 +3,7 @@
 Each is an ordinary key table operation that takes the place of the main sequence for a while, with
 one document per variable.
 
-Invariant: saving starts only when the execution would otherwise complete.
+Invariant: saving starts only when the execution has run to its end.
 """
 
 from collections.abc import Iterable

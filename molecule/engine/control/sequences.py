@@ -8,6 +8,7 @@ and `undo`.
 
 from functools import partial
 
+from molecule.component.data_flow import Records
 from molecule.engine.control import blocks, step_runner, streaming
 from molecule.engine.flow import empty_lists, located_rows, variable_access
 from molecule.engine.flow.completeness import input_inspection, missing_fields, undelivered_rows
@@ -17,6 +18,7 @@ from molecule.engine.flow.failures import (
     empty_rollbacks,
     error_catching,
     in_doubt_branches,
+    split_records,
 )
 from molecule.engine.operations import (
     effects,
@@ -60,6 +62,8 @@ def advance(run: Run, sequence: Sequence) -> None:
             sequence.first = next(run.lists.ids(sequence.documents))
     if sequence.parent is not None:
         error_catching.remove_failed(run, sequence)
+    if run.held.failed_records:
+        split_records.remove_parts(run, sequence)
     if not sequence.documents.items:
         empty_lists.apply_when_empty(run, sequence)
     if sequence.index >= len(sequence.steps) or not sequence.documents.items:
@@ -97,6 +101,8 @@ def advance(run: Run, sequence: Sequence) -> None:
             run.fail_step(sequence, failure)
             return
         body_retries.before_step(run, sequence, node)
+    if node.data_flow.records is Records.SPLITS:
+        split_records.before_step(run, sequence, node)
     step_runner.start(run, sequence, node, is_loose=is_loose)
 
 

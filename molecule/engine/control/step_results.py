@@ -3,6 +3,7 @@
 Documents in memory, batches and streamed records all pass through `apply`.
 """
 
+from dataclasses import replace
 from itertools import takewhile
 
 from molecule.data.lists.document_lists import DocumentList
@@ -11,6 +12,7 @@ from molecule.engine.flow import (
     early_return,
     step_outcomes,
 )
+from molecule.engine.flow.failures import lone_failures
 from molecule.engine.protocol.events import SELECTED, StepOutcome
 from molecule.engine.state.frames import (
     Running,
@@ -61,7 +63,10 @@ def _apply_on_error(run: Run, frame: Running | Streamed, outcome: StepOutcome) -
     step_outcomes.dead_letter_unread(run, sequence)
     if sequence.dropped:
         return False
-    for row in outcome.failed:
+    rows = outcome.failed
+    if isinstance(frame, Running) and (cause := lone_failures.call_failure(run, frame, rows)):
+        node, rows = replace(node, has_default_on_error=False), [cause]
+    for row in rows:
         continuing = step_outcomes.apply_on_error(run, sequence, node, row.document, row.failure)
         if continuing is None or _is_abandoned(frame):
             if node.spec.returns and isinstance(frame, Running):

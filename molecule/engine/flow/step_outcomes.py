@@ -6,6 +6,7 @@ Both settings mean the same for every step type, and are implemented only here.
 from collections.abc import Iterable
 from collections.abc import Sequence as SequenceOf
 from dataclasses import replace
+from functools import partial
 from typing import Any
 
 from molecule.component import failed_records
@@ -14,7 +15,7 @@ from molecule.component.conversions import stored_rows
 from molecule.component.http_response import Answer
 from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.data.record_journal.journal import Kind
-from molecule.definition.analysis.record_safety import record_questions
+from molecule.definition.analysis.record_safety import bad_records, record_questions
 from molecule.definition.process.model import OnError, OutputMode, StepNode, WhenEmpty
 from molecule.engine.accounting import failures as failure_accounting
 from molecule.engine.flow import located_rows, record_names
@@ -25,6 +26,8 @@ from molecule.engine.flow.failures import (
     connection_errors,
     dead_letter_parents,
     error_catching,
+    lone_failures,
+    split_records,
     unknown_results,
 )
 from molecule.engine.flow.step_contexts import EMPTY, ERROR_PROPERTY
@@ -191,6 +194,16 @@ def apply_on_error(
     elif on_error is OnError.FAIL and _is_independent_record(run, sequence, node, failure):
         on_error = OnError.FAIL_DOCUMENT
         node = replace(node, on_error=on_error)
+    elif on_error is OnError.FAIL_DOCUMENT and lone_failures.fails_list(run, sequence, node):
+        on_error = OnError.FAIL
+    elif on_error is OnError.FAIL and lone_failures.fails_alone(
+        run, sequence, node, document.id, failure
+    ):
+        if lone_failures.is_hopeless(sequence) and not _is_in_batch(sequence):
+            failure = lone_failures.as_hopeless(failure)
+        else:
+            on_error = OnError.FAIL_DOCUMENT
+            node = replace(node, on_error=on_error)
     if connection_errors.spares_records(sequence, on_error, failure):
         on_error = OnError.FAIL
     if (mark := node.capabilities.source_mark) and mark in document.id:
@@ -207,12 +220,7 @@ def apply_on_error(
             run.fail_step(sequence, record_names.named(run, node, document, failure))
             return None
         case OnError.FAIL_DOCUMENT | OnError.DEAD_LETTER:
-            counts = node.on_error is OnError.FAIL_DOCUMENT
-            letter = dead_letter_parents.attach(run, sequence, document)
-            if run.unknown_results:
-                letter = unknown_results.marked(run, sequence, letter)
-            failure = record_names.named(run, node, document, failure)
-            run.dead_letter(letter, failure, stood_at=node.path, counts=counts)
+            _dead_letter(run, sequence, node, document, failure)
             body_retries.on_dead_letter(sequence, document)
             mark_lost(sequence, document)
             return []
@@ -223,6 +231,41 @@ def apply_on_error(
             run.count_caught(node)
             mark_lost(sequence, document, is_wanted=True)
             return []
+
+
+def _is_in_batch(sequence: Sequence) -> bool:
+    """Return whether the failed row was left out of a request that has written the others."""
+    frame = sequence.inner
+    return isinstance(frame, Effects) and frame.batching is not None and bool(frame.batching.span)
+
+
+def _dead_letter(
+    run: Run, sequence: Sequence, node: StepNode, document: Document, failure: Failure
+) -> None:
+    """Store a failed document, or the record of which it is a part."""
+    counts = node.on_error is OnError.FAIL_DOCUMENT
+    if counts and node.has_default_on_error and not run.held.has_bad_records:
+        run.held.has_bad_records = not bad_records.keeps_only_claims(run.process.definition)
+    failure = record_names.named(run, node, document, failure)
+    split = bad_records.reach_of(run.process.definition, node).split
+    if (holder := split_records.holder_of(sequence, split)) is None:
+        letter = dead_letter_parents.attach(run, sequence, document)
+        if run.unknown_results:
+            letter = unknown_results.marked(run, sequence, letter)
+        run.dead_letter(letter, failure, stood_at=node.path, counts=counts)
+        return
+
+    def store_record(holder: Sequence) -> None:
+        if record := split_records.newly_failed(run, holder, split, document):
+            letter = dead_letter_parents.attach(run, holder, record)
+            run.dead_letter(letter, failure, stood_at=split, counts=counts)
+            body_retries.on_dead_letter(holder, record)
+            mark_lost(holder, record)
+
+    if holder.records[split].has_batches:
+        run.with_batches(node, partial(store_record, holder))
+    else:
+        store_record(holder)
 
 
 def _is_independent_record(run: Run, sequence: Sequence, node: StepNode, failure: Failure) -> bool:

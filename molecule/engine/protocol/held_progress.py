@@ -35,11 +35,16 @@ class HeldProgress:
     """Whether the execution resumes one whose `dedup` keys are reserved."""
     keeps_letters: bool = False
     """Whether a change has become a dead letter that `diff` will not output again."""
+    has_bad_records: bool = False
+    """Whether a record has failed alone by default, so progress is saved despite the failure."""
+    failed_records: set[str] = field(default_factory=set)
+    """The records whose parts must not continue; see `flow/failures/split_records.py`."""
 
     def __bool__(self) -> bool:
         """Return whether there is anything to store."""
         is_partial = self.sent or self.repeats or self.reserves_keys or self.keeps_letters
-        return bool(self.reasons or self.undelivered or self.missing or is_partial)
+        has_failures = self.has_bad_records or self.failed_records
+        return bool(self.reasons or self.undelivered or self.missing or is_partial or has_failures)
 
     def add_undelivered(self, step: str, positions: Iterable[int]) -> None:
         """Note changes that must come again. If they are too many, hold back the whole step."""
@@ -79,6 +84,8 @@ class HeldProgress:
             "repeats": sent_changes.encode(self.repeats),
             "reserves_keys": self.reserves_keys,
             "keeps_letters": self.keeps_letters,
+            "has_bad_records": self.has_bad_records,
+            "failed_records": sorted(self.failed_records),
         }
 
     def add(self, encoded: Mapping[str, Any] | None) -> None:
@@ -95,3 +102,5 @@ class HeldProgress:
             self.repeats |= sent_changes.decode(encoded.get("repeats", ""))
             self.reserves_keys |= encoded.get("reserves_keys", False)
             self.keeps_letters |= encoded.get("keeps_letters", False)
+            self.has_bad_records |= encoded.get("has_bad_records", False)
+            self.failed_records.update(encoded.get("failed_records", ()))

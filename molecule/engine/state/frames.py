@@ -12,9 +12,10 @@ Invariant: only the interpreter changes frames, and each frame holds everything 
 """
 
 from collections import deque
-from collections.abc import Callable, Collection, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
+from types import MappingProxyType
 from typing import Any, Final
 
 from molecule.component.approval_pause import Question
@@ -49,6 +50,7 @@ UNDO: Final = "undo"
 CATCH: Final = "catch."
 """The prefix of catch path names, which is followed by a number."""
 FINALLY: Final = "finally"
+_NO_RECORDS: Final[Mapping[str, DocumentList]] = MappingProxyType({})
 
 
 @dataclass(slots=True, eq=False)
@@ -89,6 +91,8 @@ class Sequence:
     """The `StepContext.groups` of the current step."""
     unread: list[tuple[Document, Iterable[FailedRecord]]] | None = None
     """The `StepContext.unread` of the current call."""
+    records: Mapping[str, DocumentList] = _NO_RECORDS
+    """The input of each step that has split records (`flow/failures/split_records.py`)."""
 
     def __post_init__(self) -> None:
         self.is_incomplete = self.is_incomplete or (

@@ -20,7 +20,6 @@ from molecule.model.runtime import document_samples
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.model.runtime.failures import error_details, failed_steps
 from molecule.model.runtime.failures.error_details import Details
-from molecule.model.runtime.versions import version_traits
 from molecule.node.documents.dead_letter_reader import DeadLetterReader
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.operation_handlers import View
@@ -82,11 +81,7 @@ class NextSteps:
             return None
         details = await self.details(view["id"], step, code) if has_failed else {}
         failure = FailedStep(view["environment"], view["process"], step, code, details)
-        advice = await self._derive(failure, view["version"])
-        version = self._state().versions.get((view["process"], view["version"]))
-        if has_failed and version is not None and version_traits.READS_AGAIN in version.traits:
-            return next_steps.for_reread_source(failure, advice)
-        return advice
+        return await self._derive(failure, view["version"])
 
     async def of_dead_letter(self, row: DeadLetterRow) -> NextStep:
         """Return the next step for a dead letter. A large document is not read for its details."""

@@ -132,19 +132,6 @@ def after_writes(advice: NextStep) -> NextStep:
     return advice | {"text": f"{advice['text']} {text}"}
 
 
-def for_reread_source(failure: FailedStep, advice: NextStep) -> NextStep:
-    """Add to the advice about a refused request that the next run may stop at the same record."""
-    if advice["kind"] != "step" or not failure.code.startswith("http_4"):
-        return advice
-    text = (
-        "If the target refuses only this record, every run stops at it. Set `on_error: "
-        f"dead_letter` on {failure.subject}, so that the other records continue. If that step "
-        "sends the parts of a record, such as an order's lines, put it and its `split` in a `try` "
-        "with `each: true` instead, so that no later step takes the record for complete."
-    )
-    return advice | {"text": f"{advice['text']} {text}"}
-
-
 def _for_credential(failure: FailedStep) -> NextStep | None:
     # Other references name a node's own files and variables, which the console cannot change.
     names = [name for name in failure.credentials if credential_references.is_name(name)]

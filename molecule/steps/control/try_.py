@@ -24,7 +24,9 @@ _RETRIES_MAX: Final = 10
             "each": Field.boolean(
                 "Catch failures per document, so that the other documents continue. If "
                 "false, one failure sends all documents to `catch`, including those that "
-                "already finished `body`."
+                "already finished `body`. The default is false if a step of `body` needs the whole "
+                "list, as a total does.",
+                default=True,
             ),
             "retries": Field.integer(
                 "Number of times to run `body` again before a `catch` gets the error. A document "

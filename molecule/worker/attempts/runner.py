@@ -480,7 +480,7 @@ class ExecutionRunner:
                 _log.warning("delivered_claims_not_kept", reason=error.message)
 
     async def _finish(self, item: Finish) -> None:
-        is_completed = item.state is ExecutionState.COMPLETED
+        is_completed = item.state is ExecutionState.COMPLETED or item.held is not None
         is_final = is_completed or item.state in (ExecutionState.FAILED, ExecutionState.CANCELLED)
         if is_final and self._has_claims_to_keep:
             await self._keep_delivered_claims(self._assignment, is_completed=is_completed)

@@ -68,7 +68,7 @@ _BLOCKS = {
     "decision": lambda steps: {"type": "decision", "if": "id >= 0", "then": steps},
     "foreach": lambda steps: {"type": "foreach", "steps": steps},
     "foreach 3": lambda steps: {"type": "foreach", "size": 3, "steps": steps},
-    "try": lambda steps: {"type": "try", "body": steps, "catch": _CATCH},
+    "try": lambda steps: {"type": "try", "each": False, "body": steps, "catch": _CATCH},
     "try each": lambda steps: {"type": "try", "each": True, "body": steps, "catch": _CATCH},
 }
 _CLEARS = {

@@ -3,6 +3,7 @@
 from dataclasses import dataclass, field, replace
 
 from tests.generated.reference.expressions import ABSENT, Unspecified
+from tests.generated.reference.ordering import all_steps
 
 
 class StepFailed(Exception):
@@ -46,8 +47,27 @@ class Block:
         return self.step["type"] == "parallel" or "concurrency" in self.step
 
     @property
+    def is_each(self):
+        if self.step["type"] != "try" or "each" in self.step:
+            return self.step.get("each", False)
+        if any(map(_takes_list, self.step["body"])):
+            return False
+        if any(map(_takes_list, all_steps(self.step["body"]))):
+            raise Unspecified  # That step may get a list of its own.
+        return True
+
+    @property
     def catches_each(self):
-        return self.step.get("each") and self.stage != "finally"
+        return self.is_each and self.stage != "finally"
+
+    def ignores(self, row, failure):
+        """Return whether the block has no say in what follows the failure of this document."""
+        if self.step["type"] == "repeat" or self.on_error != "fail" or "on_error" in self.step:
+            return False
+        if self.step["type"] != "try":
+            return True
+        is_body = self.is_each and self.stage == "body" and "finally" not in self.step
+        return is_body and not self.handles(failure) and self.input_of(row) == row.path
 
     @property
     def failed(self):
@@ -76,6 +96,12 @@ class Context:
     blocks: tuple = ()
     """The enclosing blocks, innermost first."""
     default_on_error: str = "fail"
+    later: tuple = ()
+    """The steps that follow the current one, including those after the enclosing blocks."""
+    has_others: bool = False
+    """Whether the current step, or a block around it, has got several documents."""
+    has_parts: bool = False
+    """Whether the process may set a split record aside, for which the model has no rule."""
 
     def inside(self, block):
         return replace(self, blocks=(block, *self.blocks))
@@ -107,9 +133,39 @@ class Context:
     def on_error(self, step):
         return step.get("on_error", self.default_on_error)
 
-    def reject(self, step, row, failure):
-        """Apply `on_error` to one document, and return the documents that continue."""
-        action = self.on_error(step)
+    def _default_action(self, step, row, failure, *, is_own):
+        """Return the action of a step without `on_error`, which depends on the rest."""
+        action = self.default_on_error
+        if action == "fail_document":
+            is_caught = any("catch" in block.step for block in self.blocks)
+            return "fail" if not is_caught and self._needs_list(step) else action
+        is_plain = all(block.ignores(row, failure) for block in self.blocks)
+        has_others = self.has_others or self.outcome.dead_letters
+        if not (is_own and is_plain and has_others) or self._needs_list(step):
+            return action
+        for block in self.blocks:
+            keeps_inputs = "paths" in block.step or "into" in block.step
+            if keeps_inputs and block.input_of(row) != row.path:
+                raise Unspecified
+        return "fail_document"
+
+    def _needs_list(self, step):
+        if not any(_takes_list(one) for one in all_steps([step, *self.later]) if one is not step):
+            return False
+        is_looped = any(block.step["type"] == "foreach" for block in self.blocks)
+        if is_looped or not any(map(_takes_list, self.later)):
+            raise Unspecified  # That step may get a list of its own.
+        return True
+
+    def reject(self, step, row, failure, *, is_own=True):
+        """Apply `on_error` to one document, and return the documents that continue.
+
+        Without `is_own`, the document has failed together with others.
+        """
+        is_default = "on_error" not in step
+        if self.has_parts and (is_default or step["type"].startswith(("target", "table"))):
+            raise Unspecified
+        action = step.get("on_error") or self._default_action(step, row, failure, is_own=is_own)
         if action == "continue":
             return [row.with_properties({"error": failure.step})]
         if action == "fail":
@@ -138,6 +194,10 @@ class Context:
         catcher.failed.setdefault(catcher.input_of(row), failure)
         for block in between:
             block.lost.add(block.input_of(row))
+
+
+def _takes_list(step):
+    return step["type"] in ("aggregate", "combine", "sql.transform", "running_total", "assert")
 
 
 def _catcher(blocks, failure):

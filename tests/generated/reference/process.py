@@ -16,7 +16,7 @@ from tests.generated.reference.steps import MERGING, PER_LIST, PER_ROW, ROW_CHEC
 
 def expected_outcome(steps, values):
     """Return the outcome of a process for these input values. Raises `Unspecified`."""
-    context = Context(Outcome(), {"total": 0, "cache": ()}, [])
+    context = Context(Outcome(), {"total": 0, "cache": ()}, [], has_parts=_has_parts(steps))
     try:
         rows = _run(steps, [Row((at,), value) for at, value in enumerate(values)], context)
     except StepFailed:
@@ -26,13 +26,23 @@ def expected_outcome(steps, values):
     return context.outcome
 
 
+def _has_parts(steps):
+    every = list(all_steps(steps))
+    splits = sum(one["type"] == "split" and "output" not in one for one in every)
+    joins = any(one["type"] in (*MERGING, "distinct", "branch", "parallel") for one in every)
+    keeps_inputs = any(one["type"] == "call" and "into" in one for one in every)
+    return splits > 1 or (splits and (joins or keeps_inputs or "$parent" in str(steps)))
+
+
 def _run(steps, rows, context):
-    for step in steps:
+    for at, step in enumerate(steps):
         if any(one["type"] in MERGING for one in all_steps([step])):
             for block in context.blocks:
                 block.has_merged = True
         rows = [row for row in rows if not context.has_failed(row)]
-        rows = rows and _KINDS[step["type"]](step, rows, context)
+        later, has_others = (*steps[at + 1 :], *context.later), context.has_others or len(rows) > 1
+        here = replace(context, later=later, has_others=has_others)
+        rows = rows and _KINDS[step["type"]](step, rows, here)
     return [row for row in rows if not context.has_failed(row)]
 
 
@@ -48,7 +58,8 @@ def _for_chosen(step, rows, context, handle):
             is_chosen = "when" not in step or evaluate(step["when"], row, context)
             outputs += handle(row) if is_chosen else [row]
         except BadRow as error:
-            outputs += context.reject(step, row, StepFailed(step["id"], error.code))
+            failure, is_own = StepFailed(step["id"], error.code), step["type"] not in PER_LIST
+            outputs += context.reject(step, row, failure, is_own=is_own)
     return outputs
 
 
@@ -95,7 +106,7 @@ def _per_list(step, rows, context):
             check(step, row, selected, context)
             chosen.append(row)
         except BadRow as error:
-            bypassing += context.reject(step, row, StepFailed(step["id"], error.code))
+            bypassing += context.reject(step, row, StepFailed(step["id"], error.code), is_own=False)
     bypassing = in_input_order(rows, bypassing)
     try:
         return interleaved(
@@ -103,7 +114,7 @@ def _per_list(step, rows, context):
         )
     except BadRow as error:
         failure = StepFailed(step["id"], error.code)
-    continuing = [one for row in chosen for one in context.reject(step, row, failure)]
+    continuing = [one for row in chosen for one in context.reject(step, row, failure, is_own=False)]
     return in_input_order(rows, bypassing + continuing)
 
 
@@ -162,7 +173,11 @@ def _fail_block(block, failure, context):
         raise Unspecified
     if block.on_error == "fail":
         raise failure
-    return [one for row in _remaining(block) for one in context.reject(block.step, row, failure)]
+    return [
+        one
+        for row in _remaining(block)
+        for one in context.reject(block.step, row, failure, is_own=False)
+    ]
 
 
 def _block(step, rows, context):
@@ -174,7 +189,8 @@ def _block(step, rows, context):
         return in_input_order(rows, bypassing + _fail_block(block, failure, context))
     for row in _remaining(block):
         if row.path in block.uncaught:
-            outputs = merged(rows, outputs, context.reject(step, row, block.uncaught[row.path]))
+            continuing = context.reject(step, row, block.uncaught[row.path], is_own=False)
+            outputs = merged(rows, outputs, continuing)
     return merged(rows, bypassing, outputs)
 
 
@@ -247,7 +263,7 @@ def _try(step, block, context):
         rows = [row for row in _remaining(block) if row.path in paths]
         outputs = merged(block.inputs, outputs, _stage(block, catch["steps"], rows, context))
     block.stage = "finally"
-    has_failed = block.uncaught and not step.get("each")
+    has_failed = block.uncaught and not block.is_each
     _run(step.get("finally", ()), _remaining(block) if has_failed else block.inputs, context)
     return _without_lost(block, outputs)
 

@@ -319,6 +319,10 @@ KEEPS, PARTIAL, VALUES = (
             {"steps": [MAP | {"accept_warnings": ["shared_table"]}]},
         ),
         ({"options": {"missing_fields": "warn"}, "steps": []}, {"steps": []}),
+        (
+            {"steps": [{"id": "t", "type": "try", "accept_warnings": ["shared_catch"]}]},
+            {"steps": [{"id": "t", "type": "try", "each": False}]},
+        ),
     ],
 )
 def test_the_choice_to_keep_old_values_becomes_partial(old, new, flow_style):

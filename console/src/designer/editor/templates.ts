@@ -47,7 +47,6 @@ export function listsFor(step: Step, block: Component): KeyPath[] {
 /** Return the settings that suit most new uses. A file that omits them keeps its meaning. */
 function startingSettings(component: Component): Fields {
   const { kind, type, fields } = component;
-  if (type === "try") return { each: true };
   // By default, a duplicate is dropped even though the first execution may still fail.
   if (type === "dedup") return { in_progress: "fail" };
   // By default, the row replaces the document, and a document without a row is dropped.

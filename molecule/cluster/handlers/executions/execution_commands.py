@@ -242,6 +242,8 @@ def end_attempt(state: ClusterState, command: wire.EndAttempt, changes: Changes)
         )
     if is_final and command.state == _S.COMPLETED and command.HasField("held_back"):
         held_resources.hold_back(state, execution, command.held_back, changes)
+    if is_final and command.state == _S.FAILED and command.HasField("held_back"):
+        held_resources.save_progress(state, execution, command.held_back, changes)
     if is_final and command.state == _S.FAILED and command.HasField("resume_point"):
         result = resume_points.store(state, execution, command.resume_point, changes, result=result)
     _apply_end_state(state, execution, command, changes, result=result)

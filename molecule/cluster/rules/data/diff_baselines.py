@@ -101,13 +101,15 @@ def hold_back(
         document_refs.release(state, changes, compared.pop(step).digests)
 
 
-def finish(state: ClusterState, execution: Execution, changes: Changes) -> None:
+def finish(
+    state: ClusterState, execution: Execution, changes: Changes, *, is_delivered: bool = False
+) -> None:
     """Update the baselines that a finished execution compared with, and release its sets."""
     # Known limit: the last baseline of a `diff` step stays in the document store after the step is
     # removed from all versions.
     progress = execution.progress
     for step, comparison in sorted(progress.compared.items()) if progress is not None else ():
-        if execution.state is ExecutionState.COMPLETED:
+        if is_delivered or execution.state is ExecutionState.COMPLETED:
             _settle(state, execution, step, comparison, changes)
         else:
             _abandon(state, execution, step, comparison, changes)

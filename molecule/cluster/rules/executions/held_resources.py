@@ -19,6 +19,7 @@ from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import Execution, ensure_progress
 from molecule.cluster.state.records.concurrency_key import KeyName
 from molecule.cluster.state.records.held_resources import Leftovers
+from molecule.model.effect import PROGRESS_SAVED
 from molecule.model.naming import part_ids
 from molecule.model.naming.ids import ExecutionId
 from molecule.model.runtime.execution_states import ExecutionState
@@ -59,6 +60,23 @@ def hold_back(
         key_sets.release(state, execution.id, changes)
     else:
         key_sets.release_effects(state, execution.id, effects, changes)
+
+
+def save_progress(
+    state: ClusterState, execution: Execution, held: wire.HeldBack, changes: Changes
+) -> None:
+    """Save the progress of a failing execution whose failed documents are all dead letters."""
+    if state.rules_version < replay_table.PROGRESS_PAST_FAILURES:
+        return
+    hold_back(state, execution, held, changes)
+    progress = ensure_progress(execution)
+    diff_baselines.finish(state, execution, changes, is_delivered=True)
+    key_claims.commit(state, execution, changes)
+    items, completed = progress.items, ExecutionState.COMPLETED
+    item_queues.finish(state, execution.environment, items, completed, changes)
+    progress.compared, progress.claims, progress.items = {}, {}, {}
+    progress.reserves_keys = False
+    changes.add_event(state, execution, PROGRESS_SAVED, {}, always=True)
 
 
 def finish(state: ClusterState, execution: Execution, changes: Changes) -> None:

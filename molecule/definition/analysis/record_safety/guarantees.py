@@ -14,7 +14,6 @@ from molecule.definition.analysis.record_safety import (
     kept_turns,
     key_advice,
     own_source,
-    record_parts,
     record_questions,
     record_risks,
     shared_keys,
@@ -76,7 +75,6 @@ def describe(definition: ProcessDefinition) -> tuple[GuaranteeLine, ...]:
         lines += (replace(line, steps=(step.path,)) for line in own)
     for step in filter(step_roles.delivers, block_members.in_place_of_blocks(writes)):
         lines += (replace(line, steps=(step.path,)) for line in process.of_order(step))
-    lines += process.of_bad_records()
     lines += _of_shared_keys(definition)
     return _grouped(lines)
 
@@ -128,10 +126,7 @@ class _Process:
         definition, source = self._definition, self._source
         if record_risks.stops_later_records(definition, source, step):
             text = "A record that the target always refuses stops the later ones in every run."
-            yield GuaranteeLine("unprotected", text, self._set_aside(step))
-        if parts := record_parts.marked_without_part(definition, step):
-            text = f"If one part of a record fails, `{parts.write.path}` still runs for the record."
-            yield GuaranteeLine("unprotected", text, _sentence(record_parts.advice(parts)))
+            yield GuaranteeLine("unprotected", text, "Set `on_error: dead_letter`.")
         if wait := record_risks.wait_after_read(definition, source, step):
             text = (
                 f"A row that changes in its source while `{wait.path}` waits is sent as first read."
@@ -148,16 +143,6 @@ class _Process:
                 "instead name it in `options.concurrency.by` and set `overlap: replace`."
             )
             yield GuaranteeLine("unprotected", text, fix)
-
-    def of_bad_records(self) -> _Lines:
-        """Yield the steps, other than requests, at which one record can hold up the others."""
-        text = "A record that always fails here stops the other records in every run."
-        for step in record_risks.other_blocking_steps(self._definition, self._source):
-            yield GuaranteeLine("unprotected", text, self._set_aside(step), (step.path,))
-
-    def _set_aside(self, step: StepNode) -> str:
-        parts = record_parts.find(self._definition, step)
-        return _sentence(record_parts.advice(parts)) if parts else "Set `on_error: dead_letter`."
 
     def of_order(self, step: StepNode) -> _Lines:
         """Yield whether older data can replace newer data through a write."""

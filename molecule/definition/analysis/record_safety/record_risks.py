@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from molecule.definition.analysis import step_roles
-from molecule.definition.analysis.record_safety import own_source, record_questions
+from molecule.definition.analysis.record_safety import bad_records, own_source
 from molecule.definition.process.model import OnError, OutputMode, ProcessDefinition, StepNode
 from molecule.definition.process.replication import expression_facts
 from molecule.expression.expression import Expressions
@@ -28,36 +28,11 @@ def stops_later_records(
     definition: ProcessDefinition, source: SourceProfile | None, step: StepNode
 ) -> bool:
     """Return whether a record that the target always refuses ends every run at this step."""
-    return is_request(step) and _fails_every_run(definition, source, step)
-
-
-def other_blocking_steps(
-    definition: ProcessDefinition, source: SourceProfile | None
-) -> list[StepNode]:
-    """Return the steps besides the requests at which one bad record can end every run.
-
-    Almost any step can fail on some record, so this risk has no warning.
-    """
-    if source is None:
-        return []
-    later = list(step_roles.after(definition.steps, source.step))
-    requests = (one for one in later if is_request(one) and not one.capabilities.writes_jointly)
-    if all(_is_combined(_between(definition, source.step, one) or []) for one in requests):
-        return []  # Without a request for each record, the list is meant to fail as a whole.
-    return [
-        one
-        for one in later
-        if not (is_request(one) or one.is_block or one.spec.per == "list")
-        if _fails_every_run(definition, source, one)
-    ]
-
-
-def _fails_every_run(
-    definition: ProcessDefinition, source: SourceProfile | None, step: StepNode
-) -> bool:
-    if source is None or not own_source.reads_again(definition, source):
+    if not is_request(step) or source is None or not own_source.reads_again(definition, source):
         return False
-    if step.on_error is not OnError.FAIL or record_questions.fails_alone(definition, step):
+    reach = bad_records.reach_of(definition, step)
+    is_bound = reach.needs_list or reach.needs_order or definition.has_undo
+    if step.on_error is not OnError.FAIL or (step.has_default_on_error and not is_bound):
         return False
     if step.capabilities.writes_jointly or step.path in definition.rereads.refreshed:
         return False

@@ -1,6 +1,6 @@
 """Decide which progress an execution must not save, because rows were kept from their writes.
 
-A failed execution saves no progress, so only handled errors and `stop` matter here.
+A failed step saves no progress, so only handled errors and `stop` matter here.
 
 Invariant: a cursor, baseline, claim or bookmark passes a row only if that row was
 delivered, deliberately filtered or handled, or kept as a dead letter.

@@ -1,7 +1,7 @@
 """Decide which block catches a failure, and whether for all documents or only the failed one.
 
-A `try` with `each: true` sends a failed document to its catch individually, after the body has
-finished with the other documents.
+Unless it has `each: false`, a `try` sends a failed document to its catch individually, after the
+body has finished with the other documents.
 
 Invariant: each input document is either output once or ends as its failure dictates. If a document
 combined from several inputs fails, all of them fail, because the error cannot be attributed to one.
@@ -68,9 +68,11 @@ def tolerates(block: Branches, name: str) -> bool:
 
 
 def catches_per_document(block: Scope) -> bool:
-    """Return True for a `try` with `each: true` that is not in its `finally` stage."""
+    """Return True for a `try` without `each: false` that is not in its `finally` stage."""
     if not isinstance(block, Try) or block.stage == FINALLY:
         return False
+    if block.stage.startswith(CATCH) and not block.caught:
+        return False  # This catch has the whole list, so no input has a failure of its own.
     return block.node.capabilities.each
 
 
@@ -154,6 +156,8 @@ def has_failed_siblings(sequence: Sequence) -> bool:
 def rejects_rows(sequence: Sequence, node: StepNode) -> bool:
     """Return True if a bad input of a list step need not fail the step's other inputs."""
     if node.on_error is not OnError.FAIL or node.spec.by_row:
+        return True
+    if node.has_default_on_error and node.capabilities.claims_keys:
         return True
     keeps = node.spec.keeps or node.capabilities.claims_keys
     return keeps and any(map(catches_per_document, _enclosing_blocks(sequence)))

@@ -13,7 +13,7 @@ from molecule.data.lists.list_writer import store_rows
 from molecule.data.rows.row_batches import Rows
 from molecule.definition.process.model import OnError
 from molecule.engine.flow import step_outcomes
-from molecule.engine.flow.failures import error_catching
+from molecule.engine.flow.failures import error_catching, lone_failures
 from molecule.engine.operations import retries
 from molecule.engine.operations.batching import batch_writes
 from molecule.engine.protocol.failures import Failure
@@ -24,10 +24,10 @@ from molecule.model.document import Document, is_batch
 
 def first_to_send_alone(run: Run, frame: Effects, refused: dict[int, Failure]) -> int | None:
     """Return the index of the first refused row that cannot be left out of its request, if any."""
-    node, allowed = frame.node, REFUSED_ROWS_MAX - 1
+    sequence, node, allowed = frame.sequence, frame.node, REFUSED_ROWS_MAX - 1
     if node.on_error in (OnError.DEAD_LETTER, OnError.FAIL_DOCUMENT):
         allowed = min(allowed, run.dead_letters_left)
-    if frame.sequence.dropped:
+    if sequence.dropped:
         allowed = 0
     must_catch = node.on_error is OnError.FAIL
     ids = list(run.lists.ids(batch_writes.current(frame))) if must_catch else []
@@ -35,8 +35,11 @@ def first_to_send_alone(run: Run, frame: Effects, refused: dict[int, Failure]) -
         is_retried = retries.delay_ms(node, failure, tries=1, limits=run.limits) is not None
         if count >= allowed or is_retried:
             return index
-        if must_catch and not error_catching.catches_alone(frame.sequence, ids[index], failure):
-            return index
+        if must_catch and not error_catching.catches_alone(sequence, ids[index], failure):
+            is_alone = lone_failures.fails_alone(run, sequence, node, ids[index], failure)
+            is_last = index == count and lone_failures.is_hopeless(sequence, count)
+            if not is_alone or is_last or count >= run.dead_letters_left:
+                return index
     return None
 
 

@@ -312,7 +312,7 @@ class CaseReader:
     async def _any_completed(self, names: list[str]) -> bool:
         for name in names:
             view, past = await self._past(name)
-            if view is None or view["state"] == ExecutionState.COMPLETED:
+            if view is None or view["state"] == ExecutionState.COMPLETED or past.has_saved_progress:
                 return True
             # Variables are saved one commit before the end, and with them a bookmark.
             if past.has_saved_variables and view["dead_letters"] and await self._has_bookmark(view):

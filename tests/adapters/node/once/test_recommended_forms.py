@@ -123,7 +123,7 @@ async def test_an_order_with_a_refused_line_is_set_aside_and_marked_only_when_co
     unsent = UNPAID.replace("marks)", "sent_orders) AND id < 4")
     lines = ", ".join(f'{{"id": id * 10 + {at}, "order": id}}' for at in (1, 2, 3))
     shape = f"{{id: shape, type: map, to: {{id: id, lines: '[{lines}]'}}}}"
-    await lists.apply(unsent, shape, example("errors", "Setting a whole record aside"), options="")
+    await lists.apply(unsent, shape, example("errors", "Records with several parts"), options="")
     lists.refused = {("lines", 22)}
     await lists.run()
     assert lists.rows("sent_orders") == [(1,), (3,)]

@@ -41,7 +41,7 @@ async def test_the_next_run_undoes_only_what_a_failed_run_may_have_written(shop)
     good = shop.rows("orders")
     await changes(shop)
     fill(shop, [(1, 100), *good[1:5], (7, 7), (8, -1)])
-    await shop.run(READ, DIFF, WRITE, state="FAILED")
+    await shop.run(READ, DIFF, LENIENT.replace("dead_letter", "fail"), state="FAILED")
     fill(shop, good)
     assert await changes(shop) == ["changed 1", "changed 6", "removed 7", "removed 8"]
     assert (shop.rows(), await changes(shop)) == (good, [])

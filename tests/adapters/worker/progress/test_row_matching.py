@@ -14,6 +14,7 @@ INSERT = "{id: keep, type: sql.insert, connection: db, table: copies, exactly_on
 UPSERT = INSERT.replace("insert", "upsert, match: id")
 CLEAR = "{id: clear, type: sql.execute, connection: db, statement: DELETE FROM copies, "
 CLEAR += "write_kind: clear}"
+STOPS = ", on_error: fail}"
 READERS = {
     "query": READ,
     "cursor": READ[:-1] + ", cursor: id}",
@@ -35,7 +36,8 @@ def change(shop, *statements):
 
 @pytest.mark.parametrize("reader", READERS)
 async def test_retries_append_each_row_once_although_its_position_changes(shop, reader):
-    steps = READERS[reader], INSERT
+    # A cursor would move past the rows that fail alone.
+    steps = READERS[reader], INSERT[:-1] + STOPS if reader == "cursor" else INSERT
     change(shop, "UPDATE orders SET n = -1 WHERE id IN (3, 5)", "INSERT INTO orders VALUES (1, 1)")
     first = await shop.run(*steps, state="FAILED")
     change(shop, "UPDATE orders SET n = 3 WHERE id = 3", "INSERT INTO orders VALUES (0, 9), (1, 1)")
@@ -49,7 +51,7 @@ async def test_retries_append_each_row_once_although_its_position_changes(shop, 
 @pytest.mark.parametrize(
     "steps",
     [
-        (READERS["cursor"], UPSERT),
+        (READERS["cursor"], UPSERT[:-1] + STOPS),
         (CLEAR, READ, INSERT),
         (CLEAR[:-1] + ", exactly_once: true}", READ, INSERT),
     ],

@@ -11,6 +11,7 @@ PUT = "{id: put, type: table.put, table: t, key: k, value: '${n}', if: absent%s}
 GET = "{id: get, type: table.get, table: t, key: k%s}"
 DELETE = "{id: delete, type: table.delete, table: t, key: k, if: present%s}"
 TRY = "{id: t, type: try, each: true, body: [%s], catch: [{steps: [%s]}]}"
+STOP = ", on_error: fail"
 SET_ASIDE = ", on_error: dead_letter"
 
 
@@ -39,11 +40,12 @@ async def test_a_list_takes_two_commands_for_each_500_documents():
 @pytest.mark.parametrize(
     ("steps", "keys", "expected"),
     [
-        ([PUT % ""], "abcbd", {"a": 0, "b": 1, "c": 2}),
-        ([PUT % ""], ["a", "b", None, "c"], {"a": 0, "b": 1}),
+        ([PUT % ""], "abcbd", {"a": 0, "b": 1, "c": 2, "d": 4}),
+        ([PUT % STOP], "abcbd", {"a": 0, "b": 1, "c": 2}),
+        ([PUT % STOP], ["a", "b", None, "c"], {"a": 0, "b": 1}),
         ([PUT % SET_ASIDE], [*"abb", "x" * 5_000, *"cd"], {"a": 0, "b": 1, "c": 4, "d": 5}),
         ([PUT % ", when: n % 2 = 0", GET % SET_ASIDE], [*"abc", ""], {"a": 0, "c": 2}),
-        ([PUT % ", when: n < 3", DELETE % ", when: n > 2"], "abcabac", {"c": 2}),
+        ([PUT % ", when: n < 3", DELETE % f", when: n > 2{STOP}"], "abcabac", {"c": 2}),
         ([TRY % (PUT % "", GET % "")], "abac", {"a": 0, "b": 1, "c": 3}),
     ],
 )

@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from tests.fakes.billing import READ, post
+from tests.fakes.billing import READ
 from tests.unit.definition.authoring.test_coded_warnings import HOURLY, MANUAL, check
 from tests.unit.definition.authoring.test_record_mistakes import PAY, lines
 
@@ -117,54 +117,3 @@ QUERY = (
     "{id: each, type: sql.query, connection: db, "
     "statement: 'SELECT * FROM lines WHERE parent = :id', parameters: {id: id}}"
 )
-LINE = post("line", "once_per: {line: id}")
-LINE_ASIDE = post("line", "once_per: {line: id}, on_error: dead_letter")
-ORDERS = "{id: orders, type: distinct, key: order}"
-MARK = "{id: mark, type: sql.upsert, connection: db, table: marks, match: id}"
-WHOLE = (
-    f"{{id: t, type: try, each: true, on_error: dead_letter, body: [{SPLIT}, %s], "
-    "catch: [{steps: [{id: aside, type: raise}]}]}"
-)
-
-
-@pytest.mark.parametrize(
-    ("steps", "start"),
-    [
-        ([READ, SPLIT, LINE, ORDERS, MARK], "so that `mark` gets no record that lacks a part"),
-        ([READ, QUERY, LINE, ORDERS, MARK], "so that `mark` gets no record that lacks a part"),
-        ([READ, SPLIT, LINE, MARK], "if `mark` handles the record that `each` splits"),
-        ([READ, SPLIT, LINE], "set `on_error: dead_letter`"),
-        ([READ, LINE, ORDERS, MARK], "set `on_error: dead_letter`"),
-    ],
-)
-def test_a_part_is_not_set_aside_alone_before_a_write_of_its_record(steps, start):
-    (warning,) = check(HOURLY, steps).faults
-    assert warning.code == "blocking_record"
-    assert warning.hint.startswith(start)
-    (planned,) = (fix for (_, text), fix in fixes(HOURLY, *steps).items() if "refuses" in text)
-    assert planned.lower().startswith(start)
-
-
-def test_the_plan_gives_other_steps_for_the_parts_the_same_advice():
-    shape = "{id: shape, type: map, merge: true, to: {order: $parent.id}}"
-    found = fixes(HOURLY, READ, SPLIT, shape, LINE, ORDERS, MARK)
-    advice = {path: fix for (path, text), fix in found.items() if "always fails" in text}
-    assert "set the whole record aside" in advice.pop("shape")
-    assert advice == dict.fromkeys(["each", "mark"], "Set `on_error: dead_letter`.")
-
-
-@pytest.mark.parametrize(
-    ("steps", "is_partial"),
-    [
-        ([SPLIT, LINE_ASIDE, ORDERS, MARK], True),
-        ([f"{{id: f, type: foreach, steps: [{SPLIT}, {LINE}, {ORDERS}, {MARK}]}}"], True),
-        ([f"{{id: b, type: branch, paths: {{a: [{SPLIT}, {LINE_ASIDE}], b: [{MARK}]}}}}"], True),
-        ([WHOLE % LINE_ASIDE, ORDERS, MARK], True),
-        ([WHOLE % LINE, ORDERS, MARK], False),
-        ([SPLIT, LINE_ASIDE, MARK], False),
-        ([LINE_ASIDE, ORDERS, MARK], False),
-    ],
-)
-def test_marking_a_record_that_lacks_a_part_is_refused_and_stated(steps, is_partial):
-    assert codes(HOURLY, READ, *steps) == ["partial_record"] * is_partial
-    assert any("one part" in text for _, text in fixes(HOURLY, READ, *steps)) == is_partial

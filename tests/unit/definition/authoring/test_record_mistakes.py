@@ -26,7 +26,6 @@ SAVE = (
     "values: {id: id, at: %s}}"
 )
 PHRASES = {
-    "blocking_record": "always refuses",
     "stale_record": "as first read",
     "unstable_key": "The key uses the clock",
     "constant_key": "have the same key",
@@ -45,10 +44,7 @@ def lines(trigger, *steps):
 @pytest.mark.parametrize(
     ("trigger", "steps", "code"),
     [
-        (HOURLY, [READ, BARE], "blocking_record"),
-        (HOURLY, [READ, BARE, TAKE], "blocking_record"),
-        (HOURLY, [READ, "{id: order, type: sort, by: id}", BARE], "blocking_record"),
-        (HOURLY, [READ, "{id: new, type: diff, by: id}", post()], "blocking_record"),
+        (HOURLY, [READ, BARE], None),
         (HOURLY, [READ, PAY], None),
         (HOURLY, [READ, f"{{id: each, type: foreach, steps: [{BARE}]}}"], None),
         (HOURLY, [READ, "{id: all, type: combine}", keyed("$trigger.date"), TAKE], None),
@@ -124,34 +120,17 @@ def test_a_question_that_differs_in_each_run_is_refused_and_stated():
     assert any("asks about the same record again" in one.text for one in lines(MANUAL, *steps))
 
 
-SHAPE = "{id: shape, type: map, to: {id: id, n: $number(n)}}"
-
-
-def set_aside(step):
-    return step[:-1] + ", on_error: dead_letter}"
-
-
 @pytest.mark.parametrize(
-    ("steps", "blocking"),
+    ("steps", "is_blocking"),
     [
-        ([READ, SHAPE, LOOK_UP, PAY, TAKE], ["shape", "rate", "take"]),
-        ([READ, set_aside(SHAPE), set_aside(LOOK_UP), PAY, set_aside(TAKE)], []),
-        ([READ, set_aside(ASK), ALLOWED, AGAIN, PAY, TAKE], []),
-        ([LOOK_UP, READ, PAY], []),
-        ([READ, SHAPE, TAKE], []),
+        ([READ, BARE, TAKE], False),
+        ([READ, keyed("id", "on_error: fail")], True),
+        ([READ, BARE, "{id: sum, type: aggregate, count: n}"], True),
     ],
 )
-def test_another_step_that_blocks_records_is_stated_without_a_warning(steps, blocking):
+def test_the_plan_states_where_one_record_stops_the_others(steps, is_blocking):
     assert not check(HOURLY, steps).faults
-    found = [one for one in lines(HOURLY, *steps) if "always fails here" in one.text]
-    assert [path for one in found for path in one.steps] == blocking
-    assert all("`on_error: dead_letter`" in one.fix for one in found)
-
-
-def test_an_explicit_fail_silences_the_warning_but_not_the_line():
-    steps = [READ, keyed("id", "on_error: fail")]
-    assert not check(HOURLY, steps).faults
-    assert any("always refuses" in one.text for one in lines(HOURLY, *steps))
+    assert any("always refuses" in one.text for one in lines(HOURLY, *steps)) == is_blocking
 
 
 @pytest.mark.parametrize("step", [keyed("$now()"), keyed("1"), PUT % "source_version: $now()"])

@@ -18,7 +18,7 @@ KEYS = [row["no"] for row in ROWS]
 RENAME = "{id: row, type: map, to: {id: 'no', n: n, refused: refused}}"
 FILTER = "{id: some, type: filter, if: n != 1}"
 WRITE = "{id: keep, type: target.upsert, on_error: dead_letter}"
-STRICT = "{id: keep, type: target.upsert}"
+STRICT = "{id: keep, type: target.upsert, on_error: fail}"
 SEND = "{id: send, type: target.put}"
 LETTERS = {
     "delivered": "D",
@@ -111,12 +111,12 @@ def letters(*runs):
             {"delivered": 10, "filtered": 1, "split": 5},
         ),
         (
-            [f"{{id: t, type: try, each: true, body: [{STRICT}], catch: [{{steps: [{SEND}]}}]}}"],
+            [f"{{id: t, type: try, body: [{STRICT}], catch: [{{steps: [{SEND}]}}]}}"],
             "DDDRDD",
             {"delivered": 5, "rejected": 1},
         ),
         (
-            [f"{{id: t, type: try, body: [{STRICT}], catch: [{{steps: [{SEND}]}}]}}"],
+            [f"{{id: t, type: try, each: false, body: [{STRICT}], catch: [{{steps: [{SEND}]}}]}}"],
             "DDDRRR",
             {"delivered": 3, "failed": 3},
         ),

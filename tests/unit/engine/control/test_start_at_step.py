@@ -95,6 +95,7 @@ def test_a_block_that_failed_keeps_the_document_that_it_got() -> None:
     steps = """
   - id: safe
     type: try
+    each: false
     on_error: dead_letter
     body:
       - {id: more, type: map, to: {n: n + 1}}

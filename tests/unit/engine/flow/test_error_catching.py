@@ -87,8 +87,9 @@ def test_an_error_that_no_catch_names_ends_as_on_error_says_for_its_document_alo
 
 def test_an_error_that_nobody_handles_fails_the_execution() -> None:
     steps = a_try(f"{BAD}, {WORSE}").replace("- {steps", "- {errors: [X], steps")
-    finish = an_execution(steps.replace("[{steps", "[{errors: [X], steps")).run()
-    assert (finish.state, finish.reason) == (S.FAILED, "Y")
+    execution = an_execution(steps.replace("[{steps", "[{errors: [X], steps"))
+    assert execution.run().state is S.FAILED
+    assert [one.failure.code for one in execution.letters] == ["Y"]
 
 
 def test_an_error_raised_in_a_catch_reaches_the_outer_try_for_its_document_only() -> None:

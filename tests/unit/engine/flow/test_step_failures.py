@@ -42,7 +42,7 @@ def test_more_failed_documents_than_allowed_fail_the_execution() -> None:
     execution, state, _ = outcome("fail_document", max_failed=MaxFailed(0))
     assert (state, execution.finishes[0].reason) == (FAILED, "max_failed")
     failure = execution.finishes[0].failure
-    cause = outcome("")[0].finishes[0].failure.message
+    cause = outcome("fail")[0].finishes[0].failure.message
     assert (failure.step, failure.message) == (
         "bad",
         f"1 document failed in step bad: {cause}",
@@ -168,6 +168,7 @@ def test_a_failing_item_waits_for_the_items_under_way_before_the_catch_begins(se
 steps:
   - id: safe
     type: try
+    each: false
     body:
       - id: each
         type: foreach
@@ -285,6 +286,7 @@ def test_an_error_fails_the_execution_when_a_sibling_document_was_returned(more:
 steps:
   - id: all
     type: try
+    each: false
     body:
       - {{id: parts, type: split, path: parts}}
       - {{id: back, type: return, when: n = 1}}

@@ -105,14 +105,15 @@ def test_a_failed_document_changes_nothing():
 )
 def test_a_catch_sees_the_changes_before_the_failed_step(failing):
     again = ADD.replace("id: add", "id: again")
-    block = (
-        f"{{id: t, type: try, body: [{COUNT}, {ADD}, {failing}], catch: [{{steps: [{again}]}}]}}"
-    )
+    body = f"[{COUNT}, {ADD}, {failing}]"
+    block = f"{{id: t, type: try, each: false, body: {body}, catch: [{{steps: [{again}]}}]}}"
     assert values(Execution(process(block, READ), INPUT))[0] == [6, 6]
 
 
 def test_a_corrected_version_resumes_without_counting_twice():
-    former = Durable(process(ADD, COUNT, FAILING + "}", READ), INPUT, target=Refusing())
+    former = Durable(
+        process(ADD, COUNT, FAILING + ", on_error: fail}", READ), INPUT, target=Refusing()
+    )
     point = former.run().resume_point
     former.process = process(ADD, COUNT, FAILING.replace("!= 2", "> 0") + "}", READ)
     assert values(resumed(former, point))[0] == [12, 3]
@@ -233,7 +234,8 @@ def test_a_persistent_variable_is_saved_once_after_any_crash(last, result):
 
 
 def test_neither_a_failure_nor_a_redrive_saves():
-    replica, runnable = Replica(), process(each(REJECT, COUNT), SUM, persist=True)
+    reject = "{id: check, type: assert, that: n != 2, on_error: fail_document}"
+    replica, runnable = Replica(), process(each(reject, COUNT), SUM, persist=True)
     first = KeyedExecution(replica, "e1", runnable, INPUT)
     assert first.run().state == "FAILED"
     redrive = KeyedExecution(replica, "e2", runnable, (first.letters[0].document,))

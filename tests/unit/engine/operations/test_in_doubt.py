@@ -163,6 +163,7 @@ def test_a_scope_that_fails_takes_its_documents_in_doubt_with_it() -> None:
 steps:
   - id: safe
     type: try
+    each: false
     body:
       - {id: tell, type: target.tell}
       - {id: bad, type: raise, code: X, when: n = 2}
@@ -279,7 +280,7 @@ def test_a_failed_execution_with_a_doubt_is_in_doubt_first() -> None:
     process = a_process("""
 steps:
   - {id: tell, type: target.tell}
-  - {id: bad, type: raise, code: X}
+  - {id: bad, type: raise, code: X, on_error: fail}
 """)
     execution = Execution(process, documents({"n": 1}, {"n": 2}), target=target)
     assert execution.run().state is IN_DOUBT
@@ -346,6 +347,7 @@ def test_an_unknown_outcome_beside_a_failing_item_is_still_settled() -> None:
 steps:
   - id: safe
     type: try
+    each: false
     body:
       - id: each
         type: foreach

@@ -117,7 +117,8 @@ def test_verify_resolves_a_group_after_a_hand_back():
 
 
 def test_a_failed_step_leaves_the_unverified_rest_of_a_group_in_doubt():
-    run = Sending(VERIFIED, limits=Limits(), crash=after_request(9), failing={10: ErrorClass.DATA})
+    strict = f"{{id: tell, type: target.tell, on_error: fail, {VERIFY}}}"
+    run = Sending(strict, limits=Limits(), crash=after_request(9), failing={10: ErrorClass.DATA})
     assert run.run().state == "IN_DOUBT"
     assert list(map(number, run.kept.intents)) == list(range(11, 15))
     assert run.run_with_operator().state == "FAILED"

@@ -27,6 +27,7 @@ const KINDS: Record<string, readonly [label: string, tone: Tone]> = {
   quarantined: ["Quarantined", "warning"],
   refused: ["Stale command rejected", "warning"],
   variables_saved: ["Variables saved", "neutral"],
+  progress_saved: ["Progress saved", "neutral"],
   taken_back: ["Undone by a retry", "warning"],
   deadline: ["Timed out", "warning"],
   deadline_breached: ["Deadline breached", "warning"],

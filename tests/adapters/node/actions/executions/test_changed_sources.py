@@ -20,6 +20,7 @@ from tests.adapters.node.actions.executions.test_repair_by_reading import (
     SET_ASIDE,
     UNPAID,
     priced,
+    stopping,
     with_,
 )
 from tests.fakes.invoice_application import open_billing
@@ -93,7 +94,7 @@ async def test_unchanged_rows_need_no_question(tmp_path, kind, batch_rows):
 
 
 async def test_the_question_names_the_rows(billing):
-    await billing.deploy(READ, PAY_ONCE)
+    await billing.deploy(READ, stopping(PAY_ONCE))
     await billing.run(refused=ALL)
     correct_and_cancel(billing)
     assert "row 2 changed, and row 3 left it" in (await billing.plan())["effects"][0]
@@ -118,7 +119,7 @@ async def test_a_row_that_a_condition_now_excludes_has_left(billing):
 @pytest.mark.parametrize("way", ["resume", "retry", "redrive", "bulk retry", "bulk redrive"])
 async def test_every_command_compares(billing, way):
     node = billing.node
-    await billing.deploy(*PAYING["set aside" if "redrive" in way else "key"])
+    await billing.deploy(READ, PAY_ONCE if "redrive" in way else stopping(PAY_ONCE))
     failed = await billing.run(refused=[3])
     billing.sql("DELETE FROM invoices WHERE id = 3")
     if way.startswith("bulk"):
@@ -165,7 +166,7 @@ async def test_a_source_that_cannot_be_read_confirms_nothing(billing):
 async def test_a_long_list_is_compared_as_a_whole(tmp_path, monkeypatch, batch_rows, has_changed):
     monkeypatch.setattr(source_reads, "ROWS_MAX", 3)
     async with open_billing(tmp_path, batch_rows) as billing:
-        await billing.deploy(READ, PAY_ONCE)
+        await billing.deploy(READ, stopping(PAY_ONCE))
         await billing.run(refused=ALL)
         billing.sql("DELETE FROM invoices WHERE id = 2 AND ?", [has_changed])
         assert len(await billing.repair()) == has_changed
@@ -180,7 +181,7 @@ async def test_a_write_after_a_response_gets_no_cancelled_row(billing, has_chang
     await billing.deploy(READ, ANSWERED, book.replace(" - 10", ""))
     billing.sql("DELETE FROM invoices WHERE id = 2 AND ?", [has_changed])
     assert len(await billing.repair()) == has_changed
-    assert len(billing.rows("prices")) == (0 if has_changed else 4)
+    assert len(billing.rows("prices")) == (3 if has_changed else 4)
 
 
 @pytest.mark.parametrize("write", [PUT, with_(PUT, SET_ASIDE)])
@@ -207,7 +208,7 @@ async def test_a_new_read_delivers_the_changed_rows_of_a_worklist_unasked(billin
 
 @pytest.mark.parametrize(("write", "asks"), [(PUT, False), (PAY_ONCE, False), (BOOK, True)])
 async def test_keys_show_that_a_later_run_has_delivered_the_rows(billing, write, asks):
-    await billing.deploy(UNPAID, with_(PUT, "id: first").replace("id: put, ", ""), write, MARK)
+    await billing.deploy(UNPAID, stopping(PUT.replace("id: put", "id: first")), write, MARK)
     await billing.run(refused=ALL)
     billing.sql("INSERT INTO invoices (id) VALUES (5)")
     await billing.run()
@@ -216,11 +217,12 @@ async def test_keys_show_that_a_later_run_has_delivered_the_rows(billing, write,
 
 
 async def test_a_row_without_a_key_that_was_corrected_in_place_needs_no_question(billing):
-    await billing.deploy(READ, BOOK.replace("ledger", "prices"))
+    book = stopping(BOOK.replace("ledger", "prices"))
+    await billing.deploy(READ, book)
     billing.sql("UPDATE invoices SET price = 0 WHERE id = 2")
     await billing.run()
     billing.sql("UPDATE invoices SET price = 7 WHERE id = 2")
-    await billing.deploy(READ, with_(BOOK.replace("ledger", "prices"), "timeout: 9s"))
+    await billing.deploy(READ, with_(book, "timeout: 9s"))
     assert (await billing.repair(), billing.rows("prices")) == ([], billing.rows("invoices"))
 
 
@@ -276,7 +278,7 @@ async def test_an_earlier_write_to_the_source_database_hides_no_cancellation(bil
     await billing.run(refused=ALL)
     billing.sql("DELETE FROM invoices WHERE id = 3")
     assert "row 3 left it" in (await billing.repair())[0]
-    assert billing.paid == []
+    assert billing.paid == [1, 2, 4]
 
 
 @pytest.mark.parametrize("shape", ["list", "set aside", "foreach"])
@@ -313,7 +315,7 @@ async def test_a_dead_letter_of_diff_is_not_paid_unnoticed(billing, strict):
 @pytest.mark.parametrize("strict", [False, True])
 @pytest.mark.parametrize("cause", ["long list", "failed read"])
 async def test_a_new_read_without_a_comparison_is_noticed(billing, monkeypatch, cause, strict):
-    await billing.deploy(READ, PUT, strict=strict)
+    await billing.deploy(READ, stopping(PUT), strict=strict)
     if cause == "long list":
         monkeypatch.setattr(source_changes, "ROWS_MAX", 3)
         await billing.run(refused=ALL)
@@ -322,7 +324,7 @@ async def test_a_new_read_without_a_comparison_is_noticed(billing, monkeypatch, 
         await billing.run()
         billing.sql("ALTER TABLE archive RENAME TO invoices")
     billing.sql("UPDATE invoices SET id = id + 4")
-    await billing.deploy(READ, with_(PUT, "timeout: 9s"), strict=strict)
+    await billing.deploy(READ, with_(stopping(PUT), "timeout: 9s"), strict=strict)
     line = (await billing.plan())["effects"][0]
     assert ("--rows current" if strict else "stay undelivered") in line
     assert len(await billing.repair()) == strict

@@ -40,6 +40,11 @@ def with_(step, setting):
     return f"{step[:-1]}, {setting}}}"
 
 
+def stopping(step):
+    """Return a step whose first bad row fails its execution, which can then be resumed."""
+    return with_(step, "on_error: fail")
+
+
 def priced(expression):
     return f"{{id: row, type: map, to: {{id: id, price: '{expression}'}}}}"
 
@@ -47,13 +52,13 @@ def priced(expression):
 PAY_ONCE = with_(PAY, "once_per: {payment: id}")
 WORKLISTS = {
     "key": [UNPAID, PAY_ONCE, MARK],
-    "cursor with a key": [CURSOR, PAY_ONCE],
+    "cursor with a key": [CURSOR, stopping(PAY_ONCE)],
     "statement": [UNPAID, PAY, MARK],
     "upsert": [UNPAID, PAY, UPSERT_MARK],
     "foreach": [UNPAID, f"{{id: each, type: foreach, steps: [{PAY}, {MARK}]}}"],
     "dead letters": [UNPAID, with_(PAY, SET_ASIDE), MARK],
     "bookmark": [AFTER_BOOKMARK, PAY, BOOKMARK],
-    "cursor": [CURSOR, PAY],
+    "cursor": [CURSOR, stopping(PAY)],
 }
 
 
@@ -89,6 +94,17 @@ async def test_a_run_that_has_paid_some_rows_finishes_before_the_new_run(billing
     assert (billing.paid, await billing.open_failures()) == (ALL, 0)
 
 
+@pytest.mark.parametrize("pay", [PAY, PAY_ONCE])
+async def test_a_cursor_passes_a_bad_row_that_a_repair_then_pays_once(billing, pay):
+    await billing.deploy(CURSOR, pay)
+    await billing.run(refused=[2, 4])
+    billing.sql("INSERT INTO invoices (id) VALUES (5)")
+    await billing.run()
+    assert billing.paid == [1, 3, 5]
+    assert await billing.repair() == []
+    assert (billing.paid, await billing.open_failures()) == ([*ALL, 5], 0)
+
+
 async def test_a_cursor_without_a_key_repeats_no_payment(billing):
     await deploy(billing, "cursor")
     first, _ = await billing.run(refused=[3]), await billing.run(refused=ALL)
@@ -122,12 +138,12 @@ async def test_stored_rows_of_two_runs_are_not_both_sent(billing):
     await billing.deploy(READ, PAY)
     for _ in range(2):
         await billing.run(refused=ALL)
-    assert len(await billing.repair()) == 1
-    assert (billing.paid, await billing.open_failures()) == (ALL, 1)
+    assert len(await billing.repair()) == len(ALL)
+    assert (billing.paid, await billing.open_failures()) == (ALL, len(ALL) + 1)
 
 
 async def test_rows_that_left_the_source_before_their_payment_are_resumed_on_request(billing):
-    await billing.deploy(UNPAID, MARK, PAY)
+    await billing.deploy(UNPAID, MARK, stopping(PAY))
     await billing.run(refused=ALL)
     await billing.run()
     assert await billing.open_failures() == 1
@@ -144,7 +160,7 @@ async def test_a_run_with_another_input_closes_nothing(billing):
     )
     await billing.run({"n": 0}, refused=ALL)
     await billing.run({"n": 1})
-    assert await billing.open_failures() == 1
+    assert await billing.open_failures() == 3  # The run and its two dead letters
     assert await billing.repair() == []
     assert billing.paid == ALL
 
@@ -171,7 +187,7 @@ async def test_only_an_operator_closes_a_failure_whose_rows_have_left(billing, r
     await billing.run(refused=[4])
     billing.sql("DELETE FROM invoices WHERE id = 4")
     await billing.run()
-    assert await billing.open_failures() == 1
+    assert await billing.open_failures() == 2  # The run and its dead letter
     (question,) = await billing.repair()
     assert "row 4 left it" in question
     assert (await billing.repair(rows=rows, overwrite=True), billing.paid) == ([], paid)
@@ -200,7 +216,7 @@ async def test_each_day_of_a_moving_period_is_delivered(billing, write, has_late
     if has_later_run:
         await billing.run()
     assert await billing.open_failures() >= 2
-    assert len(await billing.repair()) == (2 if write is PAY_ONCE else 0)
+    assert len(await billing.repair()) == (8 if write is PAY_ONCE else 0)
     assert write is not PAY_ONCE or await billing.repair(rows="stored") == []
     assert billing.paid == list(range(1, 13 if has_later_run else 9))
     assert await billing.open_failures() == 0
@@ -217,7 +233,7 @@ async def test_a_fixed_path_covers_a_failure_only_with_the_same_rows(
 
     async with open_billing(tmp_path, batch_rows) as billing:
         read = "{id: read, type: file.read, connection: files, path: day.jsonl, format: json_lines}"
-        await billing.deploy(read, PUT)
+        await billing.deploy(read, stopping(PUT))
         publish(ALL)
         await billing.run(refused=ALL)
         publish(ids)
@@ -229,7 +245,7 @@ async def test_a_fixed_path_covers_a_failure_only_with_the_same_rows(
 
 
 async def test_failed_runs_with_the_same_rows_need_one_repair(billing):
-    await billing.deploy(READ, PUT)
+    await billing.deploy(READ, stopping(PUT))
     for _ in range(3):
         await billing.run(refused=ALL)
     assert await billing.repair() == []
@@ -432,7 +448,7 @@ async def test_an_unchanged_row_enters_its_branch_again_behind_dedup(billing):
 
 
 async def test_a_run_that_overtakes_the_plan_of_a_resume_stops_it(billing):
-    await deploy(billing, "statement")
+    await billing.deploy(UNPAID, stopping(PAY), MARK)
     failed, forwarder = await billing.run(refused=ALL), billing.node.node.forwarder
     propose = forwarder.propose_with_retry
 

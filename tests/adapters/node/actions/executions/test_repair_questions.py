@@ -95,10 +95,11 @@ async def test_a_list_waits_only_for_the_messages_of_its_destination(billing):
 @pytest.mark.parametrize("child", [PAY, PUT])
 async def test_a_late_repair_starts_no_payment_again(billing, child, hours):
     others, node = [process("child", child)], billing.node
-    await billing.deploy(READ, START, priced("0"), KEEP, others=others)
+    keep = with_(KEEP, "on_error: fail") if child is PAY and hours else KEEP
+    await billing.deploy(READ, START, priced("0"), keep, others=others)
     await billing.run()
     node.node.at_ms += hours * HOUR_MS
-    await billing.deploy(READ, START, priced("price"), KEEP, others=others)
+    await billing.deploy(READ, START, priced("price"), keep, others=others)
     questions = await billing.repair()
     assert billing.paid == ALL
     if child is PAY and hours:
@@ -180,5 +181,5 @@ async def test_a_source_version_replaces_the_question_about_newer_data(billing, 
     await billing.run({"id": 1, "price": 6})
     await billing.deploy(with_(STORE, "source_version: price") if has_version else STORE)
     questions = await billing.repair()
-    assert ["source_version" in one for one in questions] == [True] * (not has_version)
+    assert ["source_version" in one for one in questions] == [True, True] * (not has_version)
     assert billing.rows("prices") == [(1, 6), (2, 5)][: 1 + has_version]
