@@ -167,13 +167,6 @@ PAUSE_RECORDS: Final = 12
 REQUEST_RERUNS: Final = 12
 """A failed request can be sent again, unless a successor or a `dispatch` rules that out."""
 
-# ---- Release 0.9.0
-
-INTERRUPTED_WRITES: Final = 13
-"""A record stays locked while a request that got no answer can still reach its target."""
-RECONCILED_KEYS: Final = 13
-"""Only an operator ends the doubt about lost keys, and may load those that a target has."""
-
 # ---- Values and fields of commands
 
 LISTENER_REPLIES: Final = {"empty": 12}
@@ -308,11 +301,6 @@ FIELDS: Final[dict[str, int]] = {
     "WriteEntry.unwritten_versions": 12,
 }
 """The fields, as `Message.field`, that are cleared from a command under an earlier version."""
-
-# ---- Release 0.9.0
-
-PROGRESS_PAST_FAILURES: Final = 13
-"""An execution that has failed only because of its dead letters saves its progress."""
 
 
 # ---- Stored data that is older than a rule

@@ -89,9 +89,9 @@ def holds_back_step(run: Run, sequence: Sequence) -> bool:
 
 def holds_back_request(run: Run, frame: Effects) -> bool | Failure:
     """Return True if the current request waits for a new read, or why it must not be sent."""
-    may_be_done = frame.may_be_done or frame.pages or run.facts.assume
+    may_be_done = bool(frame.may_be_done or frame.pages or run.facts.assume)
     # An earlier owner may have sent a request that needs no intent.
-    may_be_done = may_be_done or (run.taken_over_at_ms and not frame.needs_intent)
+    may_be_done = may_be_done or (run.taken_over_at_ms > 0 and not frame.needs_intent)
     if (may_be_done and not frame.is_known_not_done) or frame.batching or frame.joint:
         return False
     reads = [

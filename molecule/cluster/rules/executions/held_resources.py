@@ -6,6 +6,8 @@ flight. Another execution must not receive the same item or claim until that req
 Invariant: an execution has leftovers only while it or one of its children is a straggler.
 """
 
+from typing import Final
+
 from molecule.cluster.rules import replay_table
 from molecule.cluster.rules.data import (
     diff_baselines,
@@ -24,6 +26,9 @@ from molecule.model.naming import part_ids
 from molecule.model.naming.ids import ExecutionId
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import commands_pb2 as wire
+
+_PROGRESS_PAST_FAILURES_RULES: Final = 13
+"""An execution that has failed only because of its dead letters saves its progress."""
 
 
 def has_any(state: ClusterState, execution: Execution) -> bool:
@@ -66,7 +71,7 @@ def save_progress(
     state: ClusterState, execution: Execution, held: wire.HeldBack, changes: Changes
 ) -> None:
     """Save the progress of a failing execution whose failed documents are all dead letters."""
-    if state.rules_version < replay_table.PROGRESS_PAST_FAILURES:
+    if state.rules_version < _PROGRESS_PAST_FAILURES_RULES:
         return
     hold_back(state, execution, held, changes)
     progress = ensure_progress(execution)

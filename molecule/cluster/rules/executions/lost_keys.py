@@ -20,6 +20,8 @@ from molecule.model.runtime.execution_states import ExecutionState
 from molecule.model.runtime.versions import version_traits
 from molecule.wire.v1 import commands_pb2 as wire
 
+_RECONCILED_KEYS_RULES: Final = 13
+"""Only an operator ends the doubt about lost keys, and may load those that a target has."""
 _RECONCILED: Final = "once-reconciled"
 """Holds the time at which an operator has completed the keys of each `once_per` name."""
 _RECONCILED_MAX: Final = 1_000
@@ -48,7 +50,7 @@ def released(
 
 def can_reconcile(state: ClusterState) -> bool:
     """Return whether every node would record a reconciliation."""
-    return state.rules_version >= replay_table.RECONCILED_KEYS
+    return state.rules_version >= _RECONCILED_KEYS_RULES
 
 
 def on_reconciled(state: ClusterState, environment: str, name: str) -> None:

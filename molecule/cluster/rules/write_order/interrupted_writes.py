@@ -8,7 +8,6 @@ Invariant: no other data is claimed for a record before the timeout of its inter
 import hashlib
 from typing import Final
 
-from molecule.cluster.rules import replay_table
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.execution import Execution
 from molecule.cluster.state.records.write_log import WriteLog
@@ -17,6 +16,8 @@ from molecule.model.records.record_labels import may_share_records
 from molecule.model.records.write_claims import DIGEST_BYTES, split_digests
 from molecule.wire.v1.write_log_pb2 import InterruptedWrite, WriteEntry
 
+_INTERRUPTED_WRITES_RULES: Final = 13
+"""A record stays locked while a request that got no answer can still reach its target."""
 _KEPT_MAX: Final = 1_000
 """Bounds the row of a process's log. Beyond it, the oldest request gives up its records."""
 
@@ -34,7 +35,7 @@ def on_owner_lost(state: ClusterState, execution: Execution) -> None:
     """Lock all records that an exclusive attempt may have been writing without a claim."""
     log = state.write_logs.get((execution.environment, execution.process))
     writer = log.writers.get(execution.id) if log else None
-    is_active = state.rules_version >= replay_table.INTERRUPTED_WRITES
+    is_active = state.rules_version >= _INTERRUPTED_WRITES_RULES
     if log and writer and writer.is_exclusive and is_active:
         lost = InterruptedWrite(execution=execution.id, label=execution.record_label)
         lost.at_ms = state.time_ms

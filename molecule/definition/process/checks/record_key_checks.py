@@ -59,10 +59,10 @@ def warn(definition: ProcessDefinition, root: YamlNode, findings: Findings) -> N
     for step, what, hint in found:
         place = (step.place.file, step.place.line, step.place.column)
         findings.warnings.append(OptionalAdvisory(*place, step.path, what, hint, _CODE))
-    if step := _repeated_by_resend(definition, root, steps):
-        what = f"if the caller sends a request again, the step {step.path!r} repeats its write"
-        place = definition.trigger.place
-        findings.risk(_CODE, (place.line, place.column), "trigger", what, _LISTENER_HINT)
+    if write := _repeated_by_resend(definition, root, steps):
+        what = f"if the caller sends a request again, the step {write.path!r} repeats its write"
+        trigger = definition.trigger.place
+        findings.risk(_CODE, (trigger.line, trigger.column), "trigger", what, _LISTENER_HINT)
 
 
 def refusals(definition: ProcessDefinition, warnings: Iterable[Finding]) -> list[Finding]:

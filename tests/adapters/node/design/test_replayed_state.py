@@ -11,7 +11,7 @@ __all__ = ["shop"]
 ORDERS = [{"id": at, "customer": f"c{at % 2}"} for at in (0, 1, 2, 3, 0)]
 STORE = """\
   - {id: store, type: sql.upsert, connection: db, table: orders, match: [id],
-     values: {id: id, total: id * 2, note: note}}
+     values: {id: id, total: id * 2, note: note ?? null}}
 """
 DEDUP = "  - {id: first, type: dedup, scope: orders, key: id}\n"
 NOTE = """  - {id: say, type: map, to: {id: id, note: 'link = null ? "create" : "update"'}}\n"""
