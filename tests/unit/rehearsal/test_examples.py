@@ -56,7 +56,7 @@ LANGUAGE = "".join(
     (ROOT / f"docs/reference/{page}.md").read_text(encoding="utf-8")
     for page in ("language", "errors", "effects")
 )
-RUN_ON_A_NODE = ("Records with several parts", "Choosing an effect key")
+RUN_ON_A_NODE = ("Records with several parts",)
 """The sections whose snippet `test_recommended_forms.py` reads from the manual and runs."""
 MANUAL = "".join(page.read_text(encoding="utf-8") for page in sorted(ROOT.glob("docs/**/*.md")))
 LATER = {

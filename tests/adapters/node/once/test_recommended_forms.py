@@ -138,7 +138,7 @@ async def test_an_order_with_a_refused_line_is_set_aside_and_marked_only_when_co
 async def test_a_declared_overwrite_takes_each_change_and_a_keyed_increment_only_the_first(shop):
     shop.sql("CREATE TABLE orders AS SELECT 7 AS number, '' AS error")
     shop.sql("CREATE TABLE customers AS SELECT 1 AS id, 0 AS orders")
-    await shop.apply(example("effects", "Choosing an effect key"), options="")
+    await shop.apply(example("once-per-record", "Effect keys"), options="")
     for error in ("first", "second", "first"):
         await shop.run({"number": 7, "customer": 1, "error": error})
         assert (shop.rows("orders"), shop.rows("customers")) == ([(7, error)], [(1, 1)])
