@@ -30,10 +30,13 @@ class Family:
         self._roots, self._numbers = {origin: origin}, {origin: 0}
         self._parents: dict[str, list[str]] = {origin: []}
         """For each chain, the executions from which its documents have or may have come."""
+        self._children: dict[str, list[str]] = {}
+        """The reverse of `_parents`."""
         for attempt in attempts:
-            self._add(attempt)
+            self.add(attempt)
 
-    def _add(self, attempt: Attempt) -> None:
+    def add(self, attempt: Attempt) -> None:
+        """Add an attempt that was accepted after all others."""
         name = root = attempt.execution
         parents = [attempt.repair_of if attempt.repair_of in self._roots else self.origin]
         if not attempt.is_redrive:
@@ -42,7 +45,10 @@ class Family:
             # If several redrives look alike, a retry may belong to any, so it supersedes none.
             is_orphan = attempt.begins_at and attempt.repair_of not in ("", *parents)
             root = self._roots[parents[0]] if len(parents) == 1 and not is_orphan else name
-        self._parents.setdefault(root, parents)
+        if root not in self._parents:
+            self._parents[root] = parents
+            for parent in parents:
+                self._children.setdefault(parent, []).append(root)
         self.chains.setdefault(root, []).append(name)
         self.attempts[name], self._roots[name] = attempt, root
         self._numbers[name] = len(self._numbers)
@@ -68,11 +74,14 @@ class Family:
 
     def within(self, execution: str) -> list[str]:
         """Return its chain, and the redrives that descend from that chain."""
-        names = dict.fromkeys(self.chain(execution))
-        for root, parents in self._parents.items():
-            if any(parent in names for parent in parents):
-                names.update(dict.fromkeys(self.chains[root]))
-        return list(names)
+        own, roots = self.chain(execution), set[str]()
+        unvisited = list(own)
+        while unvisited:
+            for root in set(self._children.get(unvisited.pop(), ())) - roots:
+                roots.add(root)
+                unvisited += self.chains[root]
+        chains = (self.chains[root] for root in sorted(roots, key=self._numbers.__getitem__))
+        return [*own, *(name for chain in chains for name in chain)]
 
     def reruns_after(self, execution: str) -> list[str]:
         """Return the later attempts that started again with documents that include its own."""

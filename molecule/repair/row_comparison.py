@@ -6,6 +6,7 @@ A worker lists both without sending them. Comparing writes ignores the columns t
 from collections import Counter, defaultdict
 from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import cached_property
 from typing import Final, NamedTuple
 
 ROWS_MAX: Final = 20_000
@@ -29,7 +30,7 @@ class PlannedWrite(NamedTuple):
     """Its `once_per` key, for a person."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(frozen=True, kw_only=True)
 class Preview:
     """What one run would write."""
 
@@ -39,6 +40,11 @@ class Preview:
     read_digests: Mapping[str, str] = field(default_factory=dict)
     has_lookups: bool = False
     """Whether the process also reads data that those digests do not cover."""
+
+    @cached_property
+    def offered(self) -> OfferedWrites:
+        """The index of its writes."""
+        return OfferedWrites(self.writes)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -68,9 +74,18 @@ class Outdated(NamedTuple):
     """Whether the record has arrived with different values, of which any may be the right ones."""
 
 
+class OfferedWrites:
+    """The writes of a new read, indexed once for the comparison with many dead letters."""
+
+    def __init__(self, writes: Sequence[PlannedWrite]) -> None:
+        self.contents = Counter((one.step, one.content, one.key) for one in writes)
+        self.keys = {(one.step, one.key) for one in writes if one.key}
+        self.in_place = {(one.step, one.document): one.content for one in writes}
+
+
 def compare(
     stored: Iterable[PlannedWrite],
-    current: Sequence[PlannedWrite],
+    current: OfferedWrites,
     *,
     steps: Container[str],
     mark: str,
@@ -80,20 +95,18 @@ def compare(
 
     `mark` is the step that takes a delivered row out of the source, so its request names the row.
     """
-    contents = Counter((one.step, one.content, one.key) for one in current)
-    keys = {(one.step, one.key) for one in current if one.key}
+    keys, in_place, matched = current.keys, current.in_place, Counter[tuple[str, str, str]]()
     rows: defaultdict[str, list[PlannedWrite]] = defaultdict(list)
     for write in stored:
         rows[write.document].append(write)
-    in_place = {(one.step, one.document): one.content for one in current}
     changed, left, has_kept_place = list[PlannedWrite](), list[PlannedWrite](), False
     has_unchanged = False
     for writes in reversed(rows.values()):
         differing = []
         for write in writes:
             # Equal rows without a key are separate records, so each needs its own counterpart.
-            contents[name := (write.step, write.content, write.key)] -= not write.key
-            if contents[name] < bool(write.key):
+            matched[name := (write.step, write.content, write.key)] += not write.key
+            if current.contents[name] - matched[name] < bool(write.key):
                 differing.append(write)
         has_unchanged |= not differing
         has_kept_place |= all(in_place.get((x.step, x.document)) == x.content for x in writes)

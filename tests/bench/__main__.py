@@ -58,6 +58,7 @@ from tests.bench.depth import (
     keyed_scan,
     outage_backlog,
     record_search,
+    repair_cost,
     repair_plan,
     stored_keys,
 )
@@ -191,6 +192,7 @@ _SELF_CONTAINED: Final = {
     "company": company.measure,
     leader.NAME: leader.measure,
     outage_backlog.NAME: outage_backlog.measure,
+    repair_cost.NAME: repair_cost.measure,
     distant_voters.NAME: distant_voters.measure,
     earlier_release.NAME: earlier_release.measure,
     release_cost.NAME: release_cost.measure,
@@ -243,6 +245,7 @@ _DESCRIPTIONS: Final = {
     "record-order": f"keyed writes of webhooks and messages, relative to {overhead.RELEASE}",
     "overhead": f"CPU time of executions and loads, relative to {overhead.RELEASE} (one node each)",
     "repair-plan": "planning the repair of 100,000 failed executions",
+    "repair-cost": "CPU time to repair each of 100 or 10,000 dead letters (one node)",
     "company": "CPU, memory, isolation, recovery and deployment with 2,000 processes",
     "leader": "the throughput ceiling of one leader with 50 simulated worker nodes",
     "lists": "the console's lists with 2,000 processes and 500,000 executions",

@@ -133,7 +133,7 @@ def on_read(run: Run, frame: Effects, result: DocumentList | Failure) -> list[Se
         planned = partial(_as_writes, run, row_checks.used_fields(run.process.definition, check))
         difference = row_comparison.compare(
             planned(stored),
-            list(planned(result)),
+            row_comparison.OfferedWrites(list(planned(result))),
             steps={"row"},
             mark="",
             is_delivered=lambda _: False,

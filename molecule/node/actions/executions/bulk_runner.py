@@ -25,8 +25,9 @@ from molecule.cluster.state.records.operator_controls import BulkAction
 from molecule.model.errors import MoleculeError, StorageFull, WitnessNode
 from molecule.model.naming.ids import ExecutionId
 from molecule.model.operations.declaration.base import ReasonArguments
+from molecule.model.runtime.bulk_actions import DONE
 from molecule.node.actions.executions.dead_letters import DeadLetterActions
-from molecule.node.actions.repair.bulk_items import WAYS, BulkItems
+from molecule.node.actions.repair.bulk_items import WAYS, BulkItems, is_moving
 from molecule.node.actions.repair.covered_failures import CoveredFailures
 from molecule.node.actions.repair.planning import Planning, Repairs
 from molecule.node.clocks import aligned_timers
@@ -39,6 +40,11 @@ _log = structlog.get_logger()
 _BATCH_SIZE: Final = 20
 _BATCH_BYTES: Final = 256 * 1024
 """The size limit of a batch. The first item is always included."""
+_UNFINISHED_MAX: Final = 200
+"""An action waits while this many of its latest executions run or are about to.
+
+Each plan examines the unfinished executions, and new work of the process queues behind them.
+"""
 _IDLE_S: Final = 0.5
 _FIRST_PAUSE_S: Final = 0.02
 _ATTEMPTS_MAX: Final = 5
@@ -133,6 +139,8 @@ class BulkRunner:
 
     async def _process_batch(self, epoch: int, bulk_action: BulkAction, count: int) -> int:
         """Process up to `count` items, and return how many got an outcome."""
+        if bulk_action.action in WAYS and self._count_unfinished(bulk_action) >= _UNFINISHED_MAX:
+            return 0
         steps: list[c.BulkStep] = []
         size_bytes, planning = 0, self._repairs.start(bulk_action.id)
         for item in bulk_commands.open_items(bulk_action, count):
@@ -155,6 +163,12 @@ class BulkRunner:
         result = await self._propose([c.Command(version=1, work_bulk=command)])
         (outcome,) = result.outcomes
         return outcome.value if isinstance(outcome, Applied) else 0
+
+    def _count_unfinished(self, bulk_action: BulkAction) -> int:
+        state, end = self._state(), bulk_action.next_index
+        outcomes = bulk_action.outcomes[max(end - 2 * _UNFINISHED_MAX, 0) : end]
+        names = {ExecutionId(one.removeprefix(f"{DONE}: ")) for one in outcomes}
+        return sum(is_moving(state, state.executions[x]) for x in names & state.executions.keys())
 
     def _waits_for_capacity(self, command: c.Command) -> bool:
         is_new = command.HasField("submit_execution")

@@ -146,10 +146,11 @@ class BulkItems:
         runs = (subject.case.others.running, subject.case.others.creating) if subject else ()
         retries = self._sources.state().retries.get(subject.case.origin, ()) if subject else ()
         others = (executions.get(ExecutionId(name)) for name in (*names, *runs, *retries))
-        return all(one is None or _is_moving(self._sources.state(), one) for one in others)
+        return all(one is None or is_moving(self._sources.state(), one) for one in others)
 
 
-def _is_moving(state: ClusterState, execution: Execution) -> bool:
+def is_moving(state: ClusterState, execution: Execution) -> bool:
+    """Return whether an execution runs, or will soon without an operator or a timer."""
     if execution.state is ExecutionState.PENDING:
         if run_queues.is_paused(state, execution.environment, execution.process):
             return False

@@ -15,7 +15,7 @@ from molecule.model.runtime.execution_states import TERMINAL, ExecutionState
 from molecule.model.runtime.versions.repair_profile import RepairProfile
 from molecule.node.actions.repair import newer_work
 from molecule.node.actions.repair.neighbours import Neighbour, Neighbours
-from molecule.node.actions.repair.run_history import Run, RunHistory
+from molecule.node.actions.repair.run_history import HistoryCache, RunHistory
 from molecule.node.actions.repair.sources import Owner, RepairSources, letter_of, owner_of
 from molecule.node.operation_handlers import View
 from molecule.repair import reruns
@@ -72,13 +72,13 @@ class CaseReader:
         self,
         sources: RepairSources,
         neighbours: Indexes | None,
-        runs: dict[str, Run],
+        cache: HistoryCache,
     ) -> None:
         self._sources, self._neighbours = sources, neighbours
         self.seen_index = sources.state().index
         self.planned: defaultdict[Owner, list[Neighbour]] = defaultdict(list)
         """The executions that the earlier plans of this round will start."""
-        self.history = RunHistory(sources, self.family, runs)
+        self.history = RunHistory(sources, self.family, cache)
         self._families: dict[str, Family] = {}
         self._pasts: dict[str, tuple[View | None, PastEffects]] = {}
         self._strict: dict[str, bool] = {}
@@ -326,7 +326,7 @@ class CaseReader:
     async def _past(self, name: str) -> tuple[View | None, PastEffects]:
         if name not in self._pasts:
             view = await self._sources.view(name)
-            past = await self._sources.past(view) if view else PastEffects(is_complete=False)
+            past = await self.history.past(view) if view else PastEffects(is_complete=False)
             self._pasts[name] = (view, past)
         return self._pasts[name]
 
@@ -370,10 +370,11 @@ class CaseReader:
         keyed = [one for one in ordered if one.logged_key]
         rekeyed = [one for one in keyed if one.logged_key not in former.logged_keys]
         has_gap = newer_work.has_gap(self._sources.state(), owner, own)
-        if keyed == ordered and not (rekeyed or has_gap or profile.passes_reserved_rows):
+        is_logged = keyed == ordered and not (rekeyed or profile.passes_reserved_rows)
+        if is_logged and not has_gap:
             return NewerWork()
         await index.load(own.age[0], self.seen_index)
-        newer = newer_work.find(index, own, self.planned[owner])
+        newer = newer_work.find(index, own, self.planned[owner], is_logged=is_logged)
         rivals = {x.path: newer_work.under_other_keys(index, own, profile, x) for x in rekeyed}
         unchecked = {path: other for path, (other, _) in rivals.items()}
         unchecked |= {one.path: newer.related for one in keyed if has_gap}

@@ -2,7 +2,7 @@
 
 import asyncio
 from base64 import b64decode
-from bisect import bisect_left, bisect_right, insort
+from bisect import bisect_left, bisect_right
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
@@ -37,6 +37,7 @@ _READ_AT_ONCE: Final = 100
 _ANY: Final = 0
 _UNLABELLED: Final = 1
 _AGE: Final = attrgetter("age")
+_INPUT: Final = attrgetter("origin", "age", "group", "is_set_aside")
 
 Age = tuple[int, int]
 """The time and the serial with which an execution's data was accepted or read."""
@@ -78,9 +79,12 @@ class ByLabel:
     lists: defaultdict[int, list[Neighbour]] = field(default_factory=lambda: defaultdict(list))
 
     def add(self, one: Neighbour) -> None:
-        """Add a finished execution."""
+        """Add a finished execution. The latest of an input's many redrives stands for all."""
         for label in (_ANY, *(one.labels or [_UNLABELLED])):
-            insort(self.lists[label], one, key=_AGE)
+            ordered = self.lists[label]
+            end = bisect_right(ordered, one.age, key=_AGE)
+            is_same = end > 0 and _INPUT(ordered[end - 1]) == _INPUT(one)
+            ordered[end - is_same : end] = [one]
 
     def newer_than(self, own: Neighbour) -> str:
         """Return an execution with newer data that may concern the same records, if any."""

@@ -17,9 +17,15 @@ def has_gap(state: ClusterState, owner: Owner, own: Neighbour) -> bool:
     return not own.age[0] or (log is not None and own.age < log.unlisted)
 
 
-def find(index: Neighbours, own: Neighbour, planned: list[Neighbour]) -> NewerWork:
-    """Compare a repair with the index, and with the repairs that are planned before it."""
-    racing = list(_racing(own, (*index.running.values(), *planned)))
+def find(
+    index: Neighbours, own: Neighbour, planned: list[Neighbour], *, is_logged: bool = False
+) -> NewerWork:
+    """Compare a repair with the index, and with the repairs that are planned before it.
+
+    With `is_logged`, the write log orders the repairs of one input, so they may run concurrently.
+    """
+    others = (*index.running.values(), *planned)
+    racing = list(_racing(own, [x for x in others if not is_logged or x.origin != own.origin]))
     return NewerWork(
         related=next(filter(None, (x.newer_than(own) for x in index.by_writes.values())), ""),
         is_complete=index.is_complete(own.age[0]),

@@ -5,6 +5,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import Any, Final, cast
 
+from molecule.cluster.handlers.administration.bulk_commands import RUNNING_MAX
 from molecule.cluster.state.cluster_state import Version
 from molecule.model.errors import Conflict, InvalidInput, Purged, WrongState
 from molecule.model.naming import part_ids
@@ -13,7 +14,7 @@ from molecule.node.actions.repair import input_index, inputs
 from molecule.node.actions.repair.cases import CaseReader, Index, Subject
 from molecule.node.actions.repair.commands import RepairCommands
 from molecule.node.actions.repair.neighbours import Neighbours
-from molecule.node.actions.repair.run_history import Run
+from molecule.node.actions.repair.run_history import HistoryCache, Run
 from molecule.node.actions.repair.source_reads import RecentReads, SourceReads
 from molecule.node.actions.repair.sources import (
     Owner,
@@ -27,6 +28,7 @@ from molecule.node.submission.submitter import Submitter
 from molecule.repair import newer_inputs, planner, source_changes, unconfirmed_inputs
 from molecule.repair.facts import Plan, RepairRequest, Rows, Way
 from molecule.storage.row_types import DeadLetterRow
+from molecule.support.sized_cache import SizedCache
 from molecule.wire.v1 import door_pb2 as d
 
 BEGINNING: Final = "/"
@@ -64,18 +66,22 @@ class Repairs:
     def __init__(self, sources: RepairSources, submitter: Submitter) -> None:
         self.sources, self.submitter = sources, submitter
         self._runs: dict[str, Run] = {}
+        self._histories = SizedCache[str, HistoryCache](RUNNING_MAX, count_max=RUNNING_MAX)
         self._reads = RecentReads()
         self._indexes: dict[_IndexName, tuple[Neighbours, asyncio.TimerHandle]] = {}
 
     def start(self, bulk_action: str = "") -> Planning:
         """Start a round on the replica's present state, optionally for a running bulk action."""
-        cases = CaseReader(self.sources, self._neighbours, self._runs)
+        history = self._histories.get(bulk_action) or HistoryCache(self._runs)
+        if bulk_action:
+            self._histories.put(bulk_action, history, 1)
+        cases = CaseReader(self.sources, self._neighbours, history)
         reads = SourceReads(self.sources, cases, self._reads, bulk_action or object())
         return self._round(cases, reads)
 
     def start_preview(self) -> Planning:
         """Start a round that does not look for newer data. Its plans must only be displayed."""
-        return self._round(CaseReader(self.sources, None, self._runs), None)
+        return self._round(CaseReader(self.sources, None, HistoryCache(self._runs)), None)
 
     def _round(self, cases: CaseReader, reads: SourceReads | None) -> Planning:
         commands = RepairCommands(self.sources, self.submitter, cases, reads)

@@ -22,12 +22,15 @@ from molecule.repair import shared_source
 from molecule.repair.facts import Case
 from molecule.repair.families import Family
 from molecule.repair.other_runs import OtherRuns, Sent, has_performed, sent_by
+from molecule.repair.past_effects import PastEffects
 from molecule.storage.row_types import HistoryQuery
+from molecule.support.sized_cache import SizedCache
 
 RUNS_MAX: Final = 20_000
 _RESUBMITTED_WITHIN: Final = 20
 """How many of the latest runs are compared if each input selects rows of its own."""
 _PAGE_SIZE: Final = 50
+_PASTS_MAX: Final = 8
 _INPUT_BYTES_MAX: Final = 256 * 1024
 _Keys = tuple[tuple[str, str], ...]
 
@@ -53,17 +56,39 @@ class _Listing:
     cursor: str | None = ""
 
 
+@dataclass(slots=True)
+class _OtherOrigins:
+    """The finished executions of a process, without the many redrives of one origin."""
+
+    origin: str
+    listing: _Listing
+    to_ms: int
+    """The cluster time up to which the listing is complete."""
+
+
+@dataclass(slots=True)
+class HistoryCache:
+    """The facts that the rounds of one bulk action share. All rounds share `runs`."""
+
+    runs: dict[str, Run]
+    pasts: SizedCache[str, PastEffects] = field(
+        default_factory=lambda: SizedCache(_PASTS_MAX, count_max=_PASTS_MAX)
+    )
+    """Of executions with dead letters, whose timelines are long and are needed for each."""
+    others: _OtherOrigins | None = None
+
+
 class RunHistory:
-    """Serves one round of planning. `runs` is a cache that outlasts the round."""
+    """Serves one round of planning."""
 
     def __init__(
         self,
         sources: RepairSources,
         family: Callable[[str], Awaitable[Family]],
-        runs: dict[str, Run],
+        cache: HistoryCache,
     ) -> None:
-        self._sources, self._family, self._runs = sources, family, runs
-        self._listings: dict[tuple[Owner, _Keys], _Listing] = {}
+        self._sources, self._family, self._cache, self._runs = sources, family, cache, cache.runs
+        self._listings: dict[tuple[Owner, _Keys, str], _Listing] = {}
         self._live: dict[Owner, list[View]] = {}
         self.planned: list[View] = []
         """The executions whose repairs the earlier plans of this round will start."""
@@ -76,6 +101,14 @@ class RunHistory:
         if any(one.decided_by for one in case.profile.steps.values()):
             result = await self._with_creates(case, view, result)
         return result
+
+    async def past(self, view: View) -> PastEffects:
+        """Return the effects of an execution. The caller must not change them."""
+        if (past := self._cache.pasts.get(view["id"])) is None:
+            past = await self._sources.past(view)
+            if view["state"] in TERMINAL and view["dead_letters"] > 1:
+                self._cache.pasts.put(view["id"], past, 1)
+        return past
 
     async def _of_source(self, case: Case, view: View, source: SourceProfile) -> OtherRuns:
         is_offered, reader = shared_source.comes_again(case), await self._reader(view)
@@ -151,7 +184,8 @@ class RunHistory:
         for other in list(self._unfinished(owner_of(view))):
             if other["origin"] != view["origin"]:
                 yield other
-        async for other in self._finished(owner_of(view), ()):
+        is_large = len((await self._family(view["origin"])).attempts) > _PAGE_SIZE
+        async for other in self._finished(owner_of(view), (), view["origin"] if is_large else ""):
             if other["origin"] != view["origin"]:
                 yield other
 
@@ -168,21 +202,42 @@ class RunHistory:
         yield from (one for one in self.planned if owner_of(one) == owner)
         yield from self._live[owner]
 
-    async def _finished(self, owner: Owner, keys: _Keys) -> AsyncIterator[View]:
-        listing, at = self._listings.setdefault((owner, keys), _Listing()), 0
-        query = HistoryQuery(owner[1], environment=owner[0], track=keys)
-        limit = min(_PAGE_SIZE, self._sources.page_size)
+    async def _finished(self, owner: Owner, keys: _Keys, without: str = "") -> AsyncIterator[View]:
+        """Yield the finished executions, the latest first, except those of the origin `without`."""
+        query, name = (
+            HistoryQuery(owner[1], environment=owner[0], track=keys),
+            (owner, keys, without),
+        )
+        if name not in self._listings:
+            self._listings[name] = await self._continued(query, without) if without else _Listing()
+        listing, at = self._listings[name], 0
         while at < len(listing.views) or listing.cursor is not None:
             if at < len(listing.views):
                 yield listing.views[at]
                 at += 1
-                continue
-            page = await self._sources.store.history(
-                query, cursor=listing.cursor or "", limit=limit
-            )
-            views = (orjson.loads(row.body) for row in page.rows)
-            listing.views += (one for one in views if one["durability"] == "durable")
-            listing.cursor = page.cursor or None
+            else:
+                await self._extend(listing, query, without)
+
+    async def _continued(self, query: HistoryQuery, without: str) -> _Listing:
+        """Return the listing of an earlier round, with the executions that have ended since."""
+        earlier, now_ms, listing = self._cache.others, self._sources.state().time_ms, _Listing()
+        if earlier is not None and earlier.origin == without:
+            while listing.cursor is not None:
+                await self._extend(listing, replace(query, ended_from_ms=earlier.to_ms), without)
+            new = {one["id"] for one in listing.views}
+            listing.views += (one for one in earlier.listing.views if one["id"] not in new)
+            listing.cursor = earlier.listing.cursor
+        self._cache.others = _OtherOrigins(without, listing, now_ms)
+        return listing
+
+    async def _extend(self, listing: _Listing, query: HistoryQuery, without: str) -> None:
+        limit = min(_PAGE_SIZE, self._sources.page_size)
+        page = await self._sources.store.history(query, cursor=listing.cursor or "", limit=limit)
+        views = (orjson.loads(row.body) for row in page.rows)
+        listing.views += (
+            x for x in views if x["durability"] == "durable" and x["origin"] != without
+        )
+        listing.cursor = page.cursor or None
 
     async def _origin(self, view: View) -> View:
         is_first = view["id"] == view["origin"]

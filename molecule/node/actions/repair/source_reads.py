@@ -20,7 +20,13 @@ from molecule.node.actions.repair.sources import Owner, RepairSources, letter_of
 from molecule.node.operation_handlers import View
 from molecule.repair import row_comparison, source_changes
 from molecule.repair.facts import Plan, Way
-from molecule.repair.row_comparison import ROWS_MAX, Difference, PlannedWrite, Preview
+from molecule.repair.row_comparison import (
+    ROWS_MAX,
+    Difference,
+    OfferedWrites,
+    PlannedWrite,
+    Preview,
+)
 from molecule.repair.source_changes import Check
 from molecule.support.sized_cache import SizedCache
 from molecule.wire.v1 import commands_pb2 as c
@@ -31,6 +37,8 @@ _PAGES_MAX: Final = 256
 _WRITES_KEPT_MAX: Final = 10 * ROWS_MAX
 _REUSE_S: Final = 5.0
 """How long the items of one command share a read."""
+_REUSE_FACTOR: Final = 4
+"""A slow read is shared for this multiple of its duration, so reading never dominates a repair."""
 
 
 class _Run(NamedTuple):
@@ -84,7 +92,7 @@ class SourceReads:
         if (read := await self._read_of(subject, check)) is None:
             return Difference(unknown="the execution that read them was purged")
         current = await self._current(subject, read, check)
-        digests = (await self.sources.past(read.view)).read_digests
+        digests = (await self.cases.history.past(read.view)).read_digests
         is_same = case.is_load and all(
             digests.get(x, "?") == current.read_digests.get(x) for x in case.profile.reads
         )
@@ -93,7 +101,7 @@ class SourceReads:
         if current.problem:
             return Difference(unknown=current.problem)
         stored = await self._preview(subject, read, await self._stored(subject, plan, check))
-        offered, since_ms = list(current.writes), read.view["accepted_at_ms"]
+        offered, since_ms = current.offered, read.view["accepted_at_ms"]
         problem = next((one.problem for one in stored if one.problem), "")
         if check is Check.UNCHANGED:
             if problem:
@@ -102,7 +110,8 @@ class SourceReads:
         else:
             steps = source_changes.accumulating_steps(case)
             taken = self.recent.taken.get(subject.owner) or ()
-            offered += (write for one in taken if one.at_ms >= since_ms for write in one.writes)
+            if more := [write for one in taken if one.at_ms >= since_ms for write in one.writes]:
+                offered = OfferedWrites([*current.writes, *more])
             written = await self._written_since(subject, since_ms)
             problem = problem or ("" if any(x.writes for x in stored) else "none of them is stored")
         difference = row_comparison.compare(
@@ -160,14 +169,16 @@ class SourceReads:
         case, source = subject.case, subject.case.profile.source
         job = (check is Check.PRESENT and case.others.job) or read.view["id"]
         name = (self.command, subject.owner, subject.version.id, job)
-        read_at_s, current = self.recent.shared.get(name) or (0.0, None)
-        if current is None or _now_s() > read_at_s + _REUSE_S:
+        until_s, current = self.recent.shared.get(name) or (0.0, None)
+        if current is None or _now_s() > until_s:
             if (content := await self.sources.input(read.view["id"])) is None:
                 return Preview(problem="the input of their read was purged")
             is_long = source is not None and case.past.passed[source.step] > ROWS_MAX
             run = _Run(content, rows_max=0 if is_long else 2 * ROWS_MAX)
+            started_s = _now_s()
             (current,) = await self._preview(subject, read, [run])
-            self.recent.shared.put(name, (_now_s(), current), len(current.writes))
+            until_s = _now_s() + max(_REUSE_S, _REUSE_FACTOR * (_now_s() - started_s))
+            self.recent.shared.put(name, (until_s, current), len(current.writes))
         return current
 
     async def _written_since(self, subject: Subject, since_ms: int) -> set[bytes]:

@@ -2,8 +2,8 @@
 
 import asyncio
 from collections import defaultdict
-from collections.abc import Callable, Iterable
-from dataclasses import replace
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass, field, replace
 from typing import Final, NamedTuple
 
 from molecule.cluster.rules.executions.event_reruns import REDRIVE_KEY_PREFIX
@@ -14,9 +14,13 @@ from molecule.node.queries.executions.search import Search
 from molecule.repair.families import Attempt, Family
 from molecule.storage.history.history_reports import Successor
 from molecule.storage.state_store import StateStore
+from molecule.support.sized_cache import SizedCache
 
 RECOVERY_KEY_PREFIX: Final = "recovery/"
 """Precedes an execution's id in the idempotency key that resumes it or edits its input."""
+_LARGE_FROM: Final = 50
+"""A family with this many attempts is extended, instead of being built again for each question."""
+_LARGE_KEPT_MAX: Final = 16
 
 
 class Attempts(NamedTuple):
@@ -28,6 +32,32 @@ class Attempts(NamedTuple):
     """The retries that came after that execution, in order of acceptance."""
 
 
+@dataclass(slots=True)
+class _LargeFamily:
+    family: Family
+    last: tuple[int, int]
+    """The position of its latest attempt."""
+    running: set[str]
+    finished: dict[str, Successor] = field(default_factory=dict)
+    """The attempts that were read from the history since it was last extended."""
+
+    def extend(self, running: Iterable[Successor]) -> bool:
+        """Add the new attempts, or return False if the family must be built again."""
+        unfinished = {one.execution: one for one in running}
+        seen, known = unfinished | self.finished, self.family.attempts
+        new = sorted((one for name, one in seen.items() if name not in known), key=_order)
+        is_same = all(known[name] == _attempt(x) for name, x in seen.items() if name in known)
+        if not (is_same and self.running <= seen.keys()):
+            return False
+        if new and _order(new[0])[:2] <= self.last:
+            return False
+        for one in new:
+            self.family.add(_attempt(one))
+            self.last = _order(one)[:2]
+        self.running, self.finished = unfinished.keys() - self.finished.keys(), {}
+        return True
+
+
 class RetryIndex:
     """Remembers the finished retries, so that each history row is decrypted and parsed once."""
 
@@ -36,6 +66,7 @@ class RetryIndex:
         self._finished: defaultdict[str, dict[str, Successor]] = defaultdict(dict)
         self._unplanned: set[str] = set()
         """The origins with a retry of which the replicated state has no record."""
+        self._large = SizedCache[str, _LargeFamily](_LARGE_KEPT_MAX, count_max=_LARGE_KEPT_MAX)
         self._read_index, self._retained_from_ms = -1, 0
         self._reading = asyncio.Lock()
 
@@ -78,10 +109,17 @@ class RetryIndex:
         names = (name for name in state.retries.get(origin, ()) if name != origin)
         return [_successor(state.executions[name]) for name in names]
 
-    def _family(self, origin: str, running: Iterable[Successor]) -> Family:
-        known = {one.execution: one for one in running} | self._finished.get(origin, {})
-        ordered = sorted(known.values(), key=lambda one: (one.accepted_at_ms, one.serial, one))
-        return Family(origin, map(_attempt, ordered))
+    def _family(self, origin: str, running: Sequence[Successor]) -> Family:
+        finished = self._finished.get(origin, {})
+        if (large := self._large.get(origin)) and large.extend(running):
+            return large.family
+        known = {one.execution: one for one in running} | finished
+        ordered = sorted(known.values(), key=_order)
+        family = Family(origin, map(_attempt, ordered))
+        if len(ordered) >= _LARGE_FROM:
+            unfinished = known.keys() - finished.keys()
+            self._large.put(origin, _LargeFamily(family, _order(ordered[-1])[:2], unfinished), 1)
+        return family
 
     async def _read(self) -> None:
         async with self._reading:
@@ -89,6 +127,8 @@ class RetryIndex:
             self._read_index = new.log_index
             for one in (*new.stored, *new.buffered):
                 self._finished[one.origin][one.execution] = one
+                if large := self._large.get(one.origin):
+                    large.finished[one.execution] = one
                 if not one.repair_of:
                     self._unplanned.add(one.origin)
             if new.retained_from_ms > self._retained_from_ms:
@@ -97,6 +137,11 @@ class RetryIndex:
                     if all(one.ended_at_ms < from_ms for one in known.values()):
                         del self._finished[origin]
                         self._unplanned.discard(origin)
+                        self._large.discard(origin)
+
+
+def _order(one: Successor) -> tuple[int, int, Successor]:
+    return one.accepted_at_ms, one.serial, one
 
 
 def _successor(execution: Execution) -> Successor:
