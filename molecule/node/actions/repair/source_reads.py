@@ -16,7 +16,7 @@ from molecule.model.records.write_claims import split_digests
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.node.actions.repair import previews
 from molecule.node.actions.repair.cases import CaseReader, Subject
-from molecule.node.actions.repair.sources import Owner, RepairSources, letter_of
+from molecule.node.actions.repair.sources import Owner, RepairSources, letter_of, owner_of
 from molecule.node.operation_handlers import View
 from molecule.repair import row_comparison, source_changes
 from molecule.repair.facts import Plan, Way
@@ -28,6 +28,7 @@ from molecule.repair.row_comparison import (
     Preview,
 )
 from molecule.repair.source_changes import Check
+from molecule.storage.row_types import DeadLetterRow
 from molecule.support.sized_cache import SizedCache
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1.write_log_pb2 import WriteEntry
@@ -275,25 +276,41 @@ class SourceReads:
         return position.inline
 
     async def _preview(self, subject: Subject, read: _Read, runs: Sequence[_Run]) -> list[Preview]:
-        if not runs:
-            return []
-        if sum(len(one.content) + len(one.position) for one in runs) > previews.INPUT_BYTES_MAX:
-            return [Preview(problem="they are too large")]
-        files, orders = dict[str, bytes](), []
-        for number, run in enumerate(runs):
-            files |= {f"{number}/input": run.content, f"{number}/position": run.position}
-            order = {"id": read.view["id"], "origin": read.view["origin"]}
-            order |= {"accepted_at_ms": read.at_ms, "rows_max": run.rows_max}
-            order |= {"begins_at": run.begins_at, "step": run.step, "skipped": list(run.skipped)}
-            orders.append(order | {"sends_stored": run.sends_stored})
-        owner, version = subject.owner, subject.version.id
-        answer = await previews.ask(
-            self.sources, owner, version, Task.PREVIEW_WRITES, {"runs": orders}, files
-        )
-        if isinstance(answer, str):
-            return [Preview(problem=answer)]
-        results = (Preview(**one) for one in answer["previews"])
-        return [replace(x, writes=tuple(map(PlannedWrite._make, x.writes))) for x in results]
+        return await _preview(self.sources, subject.version.id, read, runs)
+
+
+async def preview_letters(
+    sources: RepairSources, view: View, version: str, rows: Sequence[DeadLetterRow]
+) -> list[Preview]:
+    """Return what each of an execution's dead letters would write, from its step on."""
+    runs = []
+    for row in rows:
+        stood_at = letter_of(row).stood_at
+        runs.append(_Run(await sources.payloads.read_row(row), stood_at, stood_at))
+    return await _preview(sources, version, _Read(view, view["accepted_at_ms"]), runs)
+
+
+async def _preview(
+    sources: RepairSources, version: str, read: _Read, runs: Sequence[_Run]
+) -> list[Preview]:
+    if not runs:
+        return []
+    if sum(len(one.content) + len(one.position) for one in runs) > previews.INPUT_BYTES_MAX:
+        return [Preview(problem="they are too large")] * len(runs)
+    owner, files, orders = owner_of(read.view), dict[str, bytes](), []
+    for number, run in enumerate(runs):
+        files |= {f"{number}/input": run.content, f"{number}/position": run.position}
+        order = {"id": read.view["id"], "origin": read.view["origin"]}
+        order |= {"accepted_at_ms": read.at_ms, "rows_max": run.rows_max}
+        order |= {"begins_at": run.begins_at, "step": run.step, "skipped": list(run.skipped)}
+        orders.append(order | {"sends_stored": run.sends_stored})
+    answer = await previews.ask(
+        sources, owner, version, Task.PREVIEW_WRITES, {"runs": orders}, files
+    )
+    if isinstance(answer, str):
+        return [Preview(problem=answer)] * len(runs)
+    results = (Preview(**one) for one in answer["previews"])
+    return [replace(x, writes=tuple(map(PlannedWrite._make, x.writes))) for x in results]
 
 
 def _now_s() -> float:

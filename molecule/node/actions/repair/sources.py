@@ -95,6 +95,13 @@ class RepairSources:
         except NotFound:
             return None
 
+    async def dead_letter(self, name: str) -> DeadLetterRow | None:
+        """Return a dead letter, or None if it was purged."""
+        try:
+            return await self.reads.dead_letters.row(name)
+        except NotFound:
+            return None
+
     async def input(self, execution: str) -> bytes | None:
         """Return an execution's encoded input, or None if it was purged."""
         row = await self.store.payload(execution, "input")
