@@ -195,7 +195,8 @@ class PreviewedExecution(ReplayedExecution):
             return NEEDS_RESPONSE
         if self._start in self._unseen and not self._can_compare_documents():
             return NEEDS_RESPONSE
-        if failure is None:
+        # A run that fails only because of its dead letters has prepared the other rows' writes.
+        if failure is None or failure.code == "max_failed":
             return ""
         if failure.step in self._ends:
             # Outside a block, all documents have passed the writes before this step.

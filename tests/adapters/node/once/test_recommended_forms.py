@@ -31,10 +31,9 @@ async def test_why_names_the_setting_when_a_refused_invoice_stops_the_others(sho
 
 
 @pytest.mark.parametrize(
-    ("on_error", "state", "left_open"),
-    [("dead_letter", "COMPLETED", 2), ("fail_document", "FAILED", 4)],
+    ("on_error", "state"), [("dead_letter", "COMPLETED"), ("fail_document", "FAILED")]
 )
-async def test_the_other_invoices_are_paid_and_marked_once(shop, on_error, state, left_open):
+async def test_the_other_invoices_are_paid_and_marked_once(shop, on_error, state):
     await shop.apply(UNPAID, post(more=f"{KEY}, on_error: {on_error}"), MARK, options="")
     shop.refused = {("pay", 2)}
     for _ in range(4):
@@ -42,7 +41,7 @@ async def test_the_other_invoices_are_paid_and_marked_once(shop, on_error, state
         await shop.run(state=state)
     assert shop.sent() == [1, 3, 4, 5]
     assert shop.rows("marks") == [(1, 1), (3, 2), (4, 3), (5, 4)]
-    assert await open_dead_letters(shop) == left_open
+    assert await open_dead_letters(shop) == 1
 
     shop.refused = set()
     shop.node.node.at_ms += 60_000

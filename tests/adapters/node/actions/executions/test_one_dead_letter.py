@@ -2,6 +2,7 @@
 
 import pytest
 
+from tests.adapters.node.actions.executions.test_everyday_repairs import LOOK_UP
 from tests.adapters.node.actions.executions.test_repair_by_reading import (
     ALL,
     CURSOR,
@@ -22,7 +23,8 @@ JOBS = {
     "whole table": lambda setting: [READ, with_(PAY_ONCE, setting)],
     "overwrite and mark": lambda setting: [UNPAID, with_(PUT, setting), MARK],
 }
-SETTINGS = [SET_ASIDE, "on_error: fail_document"]
+SETTINGS = [SET_ASIDE, "timeout: 30s"]
+"""With the second one, `on_error` has its default, and each run with a bad record fails."""
 
 
 @pytest.fixture
@@ -80,10 +82,11 @@ async def test_a_later_input_closes_the_dead_letter_of_its_record(billing):
 
 
 async def test_a_row_that_the_cursor_has_passed_keeps_its_dead_letter(billing):
-    await billing.deploy(CURSOR, with_(PAY_ONCE, "on_error: fail_document"))
+    await billing.deploy(CURSOR, PAY_ONCE)
     await billing.run(refused=[2])
     billing.sql("INSERT INTO invoices (id) VALUES (5)")
     await billing.run()
+    assert await open_letters(billing) == [{"id": 2, "price": 10}]
     assert (await billing.repair(), billing.paid) == ([], [*ALL, 5])
     assert await billing.open_failures() == 0
 
@@ -119,4 +122,35 @@ async def test_a_row_that_fails_before_its_write_has_one_dead_letter(billing):
     billing.sql("UPDATE invoices SET price = 11 WHERE id = 2")
     await billing.run()
     assert (await billing.repair(), billing.paid) == ([], [*ALL, 5, 6, 7])
+    assert await billing.open_failures() == 0
+
+
+@pytest.mark.parametrize("delivery", ["run", "repair"])
+async def test_an_order_with_a_refused_line_has_one_dead_letter(billing, delivery):
+    order = '{id: order, type: map, to: {order: id, lines: \'[{"id": id}, {"id": -id}]\'}}'
+    lines = "{id: lines, type: split, path: lines}"
+    await billing.deploy(
+        UNPAID, order, lines, PAY_ONCE, MARK.replace("{id: id}", "{id: $parent.order}")
+    )
+    for number in (5, 6, 7):
+        billing.sql("INSERT INTO invoices (id) VALUES (?)", (number,))
+        await billing.run(refused=[-2])
+        assert [one["order"] for one in await open_letters(billing)] == [2]
+    billing.sql("INSERT INTO invoices (id) VALUES (8)")
+    await getattr(billing, delivery)()
+    assert (await open_letters(billing), await billing.open_failures()) == ([], 0)
+    assert (billing.paid.count(2), billing.paid.count(-2)) == (1, 1)
+
+
+async def test_a_repair_repeats_the_lookup_of_a_record_that_has_failed_by_default(billing):
+    billing.sql("INSERT INTO prices VALUES (1, 7), (3, 7)")
+    price = "{id: row, type: map, merge: true, to: {price: '$require(product.price, \"unknown\")'}}"
+    await billing.deploy(CURSOR, LOOK_UP, price, PAY_ONCE)
+    name = await billing.run()
+    assert (await billing.node.read("execution", name))["state"] == "FAILED"
+    billing.sql("INSERT INTO prices VALUES (2, 8)")
+    assert (await billing.repair(), billing.paid) == ([], [1, 2, 3])
+    assert await billing.open_failures() == 1
+    billing.sql("INSERT INTO prices VALUES (4, 8)")
+    assert (await billing.repair(), billing.paid) == ([], ALL)
     assert await billing.open_failures() == 0
