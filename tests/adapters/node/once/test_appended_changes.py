@@ -13,7 +13,8 @@ def appended(shop):
 
 
 async def fail_after_appending(shop, *before):
-    await shop.apply(READ, DIFF, *before or [ROWS], APPEND, post(more="effect: idempotent"))
+    send = post(more="effect: idempotent, on_error: fail")
+    await shop.apply(READ, DIFF, *before or [ROWS], APPEND, send)
     shop.refused = {("pay", 1)}
     name = await shop.run(state="FAILED")
     shop.refused = set()
@@ -34,6 +35,16 @@ async def test_the_next_run_appends_only_the_new_changes(lists, new):
     assert appended(lists) == lists.rows("invoices")
     assert sorted(lists.sent()) == [id_ for id_, _ in lists.rows("invoices")]
     assert await lists.dead_letters() == []
+
+
+async def test_a_row_that_fails_alone_is_appended_and_sent_once(lists):
+    await lists.apply(READ, DIFF, ROWS, APPEND, post(more="effect: idempotent"))
+    lists.refused = {("pay", 1)}
+    await lists.run(state="FAILED")
+    lists.refused = set()
+    await lists.run()
+    await lists.repair()
+    assert (appended(lists), lists.sent()) == (lists.rows("invoices"), [2, 3, 4, 5, 1])
 
 
 async def test_a_row_that_has_changed_again_is_appended_again(lists):

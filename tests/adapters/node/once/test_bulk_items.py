@@ -192,12 +192,28 @@ async def test_a_partial_refusal_stays_open_if_a_later_request_fails_otherwise(b
     assert sorted(bank.sent()) == ALL[1:]
 
 
+@pytest.mark.parametrize("action", ["repair", "retry", "redrive"])
+async def test_a_refused_bulk_request_that_fails_alone_is_not_sent_again(lists, action):
+    requests = []
+
+    async def serve(request):
+        requests.append(await request.json())
+        return web.json_response({"ok": len(requests) > 1})
+
+    async with RawTestServer(serve, host="127.0.0.1") as server:
+        lists.connections["bank"] = ("http", {"base_url": f"http://127.0.0.1:{server.port}"})
+        await lists.apply(READ, COMBINE, send("body: {rows: '${$}'}, error_if: ok = false"))
+        await lists.run(state="FAILED")
+        await lists.node.bulk(action, {"process": "job"})
+        assert [row["id"] for one in requests for row in one["rows"]] == ALL
+
+
 @pytest.mark.parametrize("action", ["repair", "retry"])
 @pytest.mark.parametrize(
     ("steps", "asks"),
     [
         ([send("body: '${rows}', error_if: ok = false")], True),
-        ([READ, COMBINE, send("body: {rows: '${$}'}, error_if: ok = false")], True),
+        ([READ, COMBINE, send("body: {rows: '${$}'}, error_if: ok = false, on_error: fail")], True),
         ([send("error_if: ok = false")], False),
     ],
     ids=["list", "combined rows", "order with lines"],

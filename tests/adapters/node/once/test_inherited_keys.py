@@ -159,7 +159,8 @@ async def test_an_insert_gets_each_row_once(lists, load):
     await lists.apply(*steps)
     lists.sql("UPDATE invoices SET n = 0 WHERE id = 4")
     await lists.run(state=state)
-    await lists.run(state=state)
+    # The dead letter keeps the change, so `diff` does not output it again.
+    await lists.run(state="COMPLETED" if load == "diff" else state)
     lists.sql("UPDATE invoices SET n = 4 WHERE id = 4")
     await lists.run()
     assert lists.rows("copies") == lists.rows("invoices")
@@ -167,15 +168,15 @@ async def test_an_insert_gets_each_row_once(lists, load):
 
 @pytest.mark.parametrize("kind", ["append", "clear"])
 async def test_rows_after_an_undeclared_statement_wait_for_its_declaration(lists, kind):
-    shop, first = lists, AUDIT
+    shop, first, insert = lists, AUDIT, f"{INSERT[:-1]}, on_error: fail}}"
     if kind == "clear":
         first = AUDIT.replace("INSERT INTO audit DEFAULT VALUES", "DELETE FROM copies")
-    await shop.apply(first, READ, DEDUP, INSERT)
+    await shop.apply(first, READ, DEDUP, insert)
     shop.sql("UPDATE invoices SET n = 0 WHERE id = 4")
     await shop.run(state="FAILED")
     shop.sql("UPDATE invoices SET n = 4 WHERE id = 4")
     assert "warning: if step note empties the target" in await shop.timeline(await shop.run())
-    await shop.apply(f"{first[:-1]}, write_kind: {kind}}}", READ, DEDUP, INSERT)
+    await shop.apply(f"{first[:-1]}, write_kind: {kind}}}", READ, DEDUP, insert)
     await shop.repair()
     assert shop.rows("copies") == shop.rows("invoices")
 

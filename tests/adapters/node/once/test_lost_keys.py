@@ -147,7 +147,7 @@ async def test_a_list_for_another_name_or_with_other_columns_is_refused(shop):
 
 @pytest.mark.parametrize("source", [CURSOR, DIFF], ids=["cursor", "diff"])
 async def test_an_old_position_is_distrusted_until_a_run_has_passed_it(shop, source):
-    await shop.apply(source, post(more=VERIFY))
+    await shop.apply(source, post(more=f"{VERIFY}, on_error: fail"))
     await shop.run()
     shop.sql("INSERT INTO invoices VALUES (6, 6), (7, 7), (8, 8)")
     await lose_window(shop, 7, 8)

@@ -21,15 +21,6 @@ async def open_dead_letters(shop):
     return sum(one["state"] == "open" for one in items)
 
 
-async def test_why_names_the_setting_when_a_refused_invoice_stops_the_others(shop):
-    await shop.apply(UNPAID, post(more=KEY), MARK, options="")
-    shop.refused = {("pay", 2)}
-    name = await shop.run(state="FAILED")
-    assert shop.sent() == [1]
-    advice = (await shop.node.read("why", name))["next_step"]["text"]
-    assert "`on_error: dead_letter` on step pay" in advice
-
-
 @pytest.mark.parametrize(
     ("on_error", "state"), [("dead_letter", "COMPLETED"), ("fail_document", "FAILED")]
 )
@@ -50,9 +41,9 @@ async def test_the_other_invoices_are_paid_and_marked_once(shop, on_error, state
     assert (shop.sent(), await open_dead_letters(shop)) == ([1, 3, 4, 5, 2], 0)
 
 
-async def test_by_default_no_run_sends_the_postings_after_a_refused_one(shop):
+async def test_with_fail_no_run_sends_the_postings_after_a_refused_one(shop):
     """A ledger needs its postings in order, and its file looks like one that pays invoices."""
-    await shop.apply(UNPAID, post(more=KEY), MARK, options="")
+    await shop.apply(UNPAID, post(more=f"{KEY}, on_error: fail"), MARK, options="")
     shop.refused = {("pay", 2)}
     for _ in range(3):
         await shop.run(state="FAILED")
@@ -124,7 +115,7 @@ async def test_an_order_with_a_refused_line_is_set_aside_and_marked_only_when_co
     shape = f"{{id: shape, type: map, to: {{id: id, lines: '[{lines}]'}}}}"
     await lists.apply(unsent, shape, example("errors", "Records with several parts"), options="")
     lists.refused = {("lines", 22)}
-    await lists.run()
+    await lists.run(state="FAILED")
     assert lists.rows("sent_orders") == [(1,), (3,)]
     assert await lists.dead_letters() == ["http_422"]
 

@@ -259,8 +259,8 @@ async def test_a_write_without_a_key_keeps_the_turn(shop):
 
 
 async def test_without_a_key_one_rejection_can_stop_the_whole_list(shop):
-    """This job pays all invoices or none, so the default must keep its documents together."""
-    strict = '{id: stop, type: raise, code: REJECTED, when: decision.choice = "reject"}'
+    """This job pays all invoices or none, so its `raise` fails the whole list."""
+    strict = '{id: stop, type: raise, code: NO, when: decision.choice = "reject", on_error: fail}'
     await start(shop, PLAIN, strict, PAY, MARK, large=[4])
     await decide(shop, 4, "reject")
     assert (shop.sent(), shop.node.unfinished()) == ([], [])
