@@ -13,6 +13,7 @@ from tests.generated.reference.expressions import (
     decimal,
     evaluate,
     key,
+    present,
 )
 
 NAMES = {"a": "Ada", "b": "Bo", "é": "Émile"}
@@ -21,7 +22,7 @@ NAMES = {"a": "Ada", "b": "Bo", "é": "Émile"}
 
 def _map(step, row, context):
     fields = evaluate(step["to"], row, context)
-    return [row.with_fields(fields) if step.get("merge") else row.holding(fields)]
+    return [row.holding(present(row.fields | fields) if step.get("merge") else fields)]
 
 
 def _set(step, row, context):

@@ -4,7 +4,7 @@ import functools
 import json
 from typing import Any, Final
 
-from tests.generated.reference.ordering import all_steps
+from tests.generated.reference.ordering import all_steps, nested_lists
 from tests.generated.reference.steps import NAMES
 from tests.upgrade import releases
 from tests.upgrade.results.workloads import Job, Workload, sql_literal
@@ -47,6 +47,8 @@ def workload(release: str, seed: int, *, is_upgraded: bool = False) -> Workload:
             *case["steps"],
             {"id": "last", "type": "target.put"},
         ]
+        if is_upgraded:
+            _state_failure_defaults(steps, "fail")
         for step in reversed(list(all_steps(steps))):
             _connect(step, name)
             if step["type"] == "call":
@@ -64,6 +66,17 @@ def _generated(release: str, seed: int) -> str:
     return releases.run(
         releases.shared_source(release), "generate_processes.py", *seeds, *_LEFT_OUT
     )
+
+
+def _state_failure_defaults(steps: list[dict[str, Any]], on_error: str) -> None:
+    """Write the settings with which, as the changelog says, a failure stops the other documents."""
+    for step in steps:
+        step.setdefault("on_error", on_error)
+        if step["type"] == "try":
+            step.setdefault("each", False)
+        inner = {"foreach": "fail_document", "try": "fail", "call": "fail"}
+        for nested in nested_lists(step):
+            _state_failure_defaults(nested, inner.get(step["type"], on_error))
 
 
 def _fields(steps: list[dict[str, Any]]) -> dict[str, Any]:

@@ -260,7 +260,7 @@ async def test_a_write_without_a_key_keeps_the_turn(shop):
 
 async def test_without_a_key_one_rejection_can_stop_the_whole_list(shop):
     """This job pays all invoices or none, so its `raise` fails the whole list."""
-    strict = '{id: stop, type: raise, code: NO, when: decision.choice = "reject", on_error: fail}'
+    strict = '{id: stop, type: raise, code: VETO, when: decision.choice = "reject", on_error: fail}'
     await start(shop, PLAIN, strict, PAY, MARK, large=[4])
     await decide(shop, 4, "reject")
     assert (shop.sent(), shop.node.unfinished()) == ([], [])
