@@ -2,7 +2,8 @@
 
 Those releases told null from missing, so `"p-" & (ref ?? id)` was the same key for many records. A
 record that such a key has protected gets a new key today, and would be sent again. So does one
-whose key has a text that was built where no `map` can keep its former spelling.
+whose key has a text that was built where no `map` can keep its former spelling. They also
+sent the effect key in place of a step's own `Idempotency-Key`.
 """
 
 import re
@@ -36,13 +37,15 @@ _MERGING: Final = ("aggregate", "collect", "combine", "diff", "join", "sql.trans
 _STORING: Final = ("variable.", "table.", "cache.", "queue.")
 """The prefixes of the steps through which a value can get from one path to another."""
 _CONDITION: Final = r"\?\?|!=|null|\$exists|\$count"
+_HEADER: Final = "idempotency-key"
 _SPELLING: Final = ("&", "$string", "$serialize")
 
 
 def may_have_any(package: bytes) -> bool:
     """Return False if a package certainly has no such key, without parsing it."""
     operations = "|".join((_CONDITION, *map(re.escape, _SPELLING))).encode()
-    return bool(_MAY_HAVE_KEY.search(package) and re.search(operations, package))
+    has_header = _HEADER.encode() in package.lower()
+    return has_header or bool(_MAY_HAVE_KEY.search(package) and re.search(operations, package))
 
 
 def find(process: YamlNode) -> Iterator[str]:
@@ -57,6 +60,13 @@ def find(process: YamlNode) -> Iterator[str]:
             if is_lost or _depends_on_empty_values(sources, is_compared=name == "compare"):
                 owner = f"step {text(part, 'id')}" if index else "trigger"
                 yield f"`{name}` in {owner}"
+
+
+def own_headers(process: YamlNode) -> Iterator[str]:
+    """Yield each step whose own `Idempotency-Key` was not sent."""
+    for step in steps_in(process):
+        if "headers" in step.items and _HEADER in map(str.lower, step.items["headers"].items):
+            yield f"step {text(step, 'id')}"
 
 
 def _upstream(part: YamlNode, earlier: Sequence[YamlNode]) -> list[YamlNode]:

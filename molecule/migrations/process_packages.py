@@ -39,9 +39,11 @@ _CASCADES_NOTE: Final = (
     "`sql.replace` now fails rather than cascade to a table that no later step fills; if another "
     "writer refills such a table, add `table_rules: cascade`"
 )
-_NEW_KEYS: Final = (
-    "may now give another key where a field is null or missing, so such a record could be sent "
-    f"again. Check those records, add the line `{key_conditions.CHECKED}` to the file, and apply it"
+_NEW_KEYS: Final = "may now give another key where a field is null or missing"
+_NEW_HEADER: Final = "now sends its own `Idempotency-Key` instead of the effect key"
+_CHECK_KEYS: Final = (
+    "so a record could be sent again. Check those records, add the line "
+    f"`{key_conditions.CHECKED}` to the file, and apply it"
 )
 
 
@@ -144,7 +146,7 @@ def _migrate(package: bytes) -> bytes:
     if not notes and not holds and not keys:
         return package
     content["files"] |= {path: one.text for path, one in files.items()}
-    notes += [f"{one} {_NEW_KEYS}" for one in keys]
+    notes += [f"{one}, {_CHECK_KEYS}" for one in keys]
     migration = {"stored": package.decode(), "notes": notes, "holds": holds, "keys": keys}
     return orjson.dumps({"migration": migration} | content)
 
@@ -153,7 +155,10 @@ def _unkept_keys(files: Mapping[str, str]) -> Iterator[str]:
     for path, text in files.items():
         is_examined = path.startswith("processes/") and key_conditions.CHECKED not in text
         if is_examined and (root := process_files.load_stored(text)):
-            yield from (f"{one} of {path}" for one in key_conditions.find(root))
+            yield from (f"{one} of {path} {_NEW_KEYS}" for one in key_conditions.find(root))
+            yield from (
+                f"{one} of {path} {_NEW_HEADER}" for one in key_conditions.own_headers(root)
+            )
 
 
 def notes(package: bytes) -> list[str]:
@@ -173,7 +178,7 @@ def hold(content: Mapping[str, Any], urls: Mapping[str, str]) -> str:
     holds = (Hold(*one) for one in content.get("migration", {}).get("holds", ()))
     if not (settings := [one.description for one in holds if one.applies(known)]):
         keys = content.get("migration", {}).get("keys")
-        return f"in {content['process']}, {' and '.join(keys)} {_NEW_KEYS}" if keys else ""
+        return f"in {content['process']}, {' and '.join(keys)}, {_CHECK_KEYS}" if keys else ""
     return (
         f"this version of {content['process']} relies on {', '.join(settings)}, which this release "
         "has removed, so it could write other values. Export its files, delete the setting, and "

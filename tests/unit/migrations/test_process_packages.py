@@ -93,6 +93,17 @@ def test_a_stored_version_is_held_if_its_keys_cannot_be_kept(key, mapped, is_hel
     assert not opened(checked).hold
 
 
+def test_a_stored_version_is_held_if_its_own_idempotency_key_was_not_sent():
+    step = "{id: pay, type: http.request, connection: api, headers: {Idempotency-Key: '${id}'}}"
+    content = orjson.loads(stored(step, 2))
+    content["files"]["connections/api.yaml"] = "connection: api\nconnector: http\n"
+    built = orjson.dumps(content, option=orjson.OPT_SORT_KEYS)
+    old, new = (process_packages.with_marks_of_age(built, at, {12: 1, 13: 9}) for at in (5, 10))
+    hold = process_packages.hold(orjson.loads(process_packages.migrate(old)), {})
+    assert "step pay of processes/p.yaml now sends its own `Idempotency-Key`" in hold
+    assert not process_packages.may_be_held(process_packages.migrate(new))
+
+
 DIFF = "{id: d, type: diff, by: ref}"
 JOINED = """'id & "-" & suffix'"""
 

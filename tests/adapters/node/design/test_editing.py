@@ -8,7 +8,7 @@ from types import SimpleNamespace
 from molecule.api.design.editing_models import Evaluations, FilePreview, LintResult
 from molecule.definition.process.common_step_fields import COMMON_FIELDS
 from molecule.design import file_preview
-from molecule.expression.engine import ARGUMENTS_MAX
+from molecule.expression.engine import STANDARD_FUNCTIONS
 from molecule.expression.names import BOUND
 from molecule.model.schemas.design.component_models import ComponentCatalog
 from tests.adapters.node.access.callers import user
@@ -43,7 +43,7 @@ async def test_the_catalog_describes_every_component_and_expression_name(api):
     assert items["step", "foreach"]["fields"]["properties"]["steps"]["x-kind"] == "steps"
     assert set(catalog["common"]["properties"]) == COMMON_FIELDS - {"type"}
     added = {name for name in REGISTRY.expressions.functions if name[0] != "_"}
-    assert {each["name"] for each in catalog["functions"]} >= {*ARGUMENTS_MAX, *added}
+    assert {each["name"] for each in catalog["functions"]} >= {*STANDARD_FUNCTIONS, *added}
     assert {each["name"] for each in catalog["variables"]} == set(BOUND)
 
 
