@@ -69,7 +69,9 @@ async def test_the_step_fails_with_the_cause(run, mistake, batches):
     [
         f"{{{WRITE}, on_error: fail_document}}",
         f"{{id: all, type: foreach, on_error: dead_letter, steps: [{{{WRITE}}}]}}",
+        f"{{{WRITE}}}",
         f"{{id: all, type: try, on_error: dead_letter, body: [{{{WRITE}}}], {OTHER}}}",
+        f"{{id: all, type: foreach, steps: [{{id: t, type: try, body: [{{{WRITE}}}], {OTHER}}}]}}",
         f"{{id: a, type: transaction, connection: db, on_error: dead_letter, {STEPS}}}",
     ],
 )

@@ -207,7 +207,11 @@ def on_failure(run: Run, block: Scope, failure: Failure) -> None:
         return
     delivered_claims.on_block_failed(run, block)
     run.lists.searchable(block.inputs)
-    if isinstance(block, Try) and error_catching.catches_per_document(block):
+    if (
+        isinstance(block, Try)
+        and error_catching.catches_per_document(block)
+        and not error_catching.spares_documents(block, failure)
+    ):
         compensation.move_to_enclosing(run, children(block))
         error_catching.catch_all(run, block, failure, early_return.returned_inputs(run, block))
         _retry_or_end_stage(run, block, Sequence((), DocumentList(), block, block.stage))

@@ -117,13 +117,20 @@ async def test_bad_rows_are_set_aside_with_their_own_errors(target, write):
 
 @pytest.mark.parametrize("count", [ROWS, 900])
 async def test_nothing_is_written_after_the_row_that_fails_the_step(target, count):
-    outcome = await target.load(INSERT, rows({700}, count)).outcome()
+    outcome = await target.load(f"{INSERT}, on_error: fail", rows({700}, count)).outcome()
     assert outcome.state == "FAILED"
     assert await target.ids() == list(range(700))
 
 
+@pytest.mark.parametrize("between", ["", "{id: m, type: map, to: {id: id, n: '$add(n, 1)'}}, "])
+async def test_by_default_a_bad_row_fails_alone(target, between):
+    outcome = await target.load(INSERT, rows({1_499}), between=between).outcome()
+    assert (outcome.state, len(outcome.dead_letters)) == ("FAILED", 1)
+    assert await target.ids() == [n for n in range(ROWS) if n != 1_499]
+
+
 async def test_a_failure_in_an_earlier_step_prevents_all_writes(target):
-    check = "{id: m, type: map, to: {id: id, n: '$add(n, 1)'}}, "
+    check = "{id: m, type: map, to: {id: id, n: '$add(n, 1)'}, on_error: fail}, "
     outcome = await target.load(INSERT, rows({1_499}), between=check).outcome()
     assert (outcome.state, await target.ids()) == ("FAILED", [])
 

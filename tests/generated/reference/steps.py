@@ -22,7 +22,9 @@ NAMES = {"a": "Ada", "b": "Bo", "é": "Émile"}
 
 def _map(step, row, context):
     fields = evaluate(step["to"], row, context)
-    return [row.holding(present(row.fields | fields) if step.get("merge") else fields)]
+    if not step.get("merge"):
+        return [row.holding(fields)]
+    return [row.holding(present(row.fields | dict.fromkeys(step["to"], ABSENT) | fields))]
 
 
 def _set(step, row, context):

@@ -33,6 +33,7 @@ from molecule.engine.state.frames import (
 )
 from molecule.engine.state.run_state import CatchObserver, Run
 from molecule.model.document import Document
+from molecule.model.effect import Blame
 from molecule.model.naming.ids import DocumentId
 
 
@@ -74,6 +75,12 @@ def catches_per_document(block: Scope) -> bool:
     if block.stage.startswith(CATCH) and not block.caught:
         return False  # This catch has the whole list, so no input has a failure of its own.
     return block.node.capabilities.each
+
+
+def spares_documents(block: Try, failure: Failure) -> bool:
+    """Return True for a connection error that would make a dead letter of each input of a `try`."""
+    sets_aside = block.node.on_error in (OnError.DEAD_LETTER, OnError.FAIL_DOCUMENT)
+    return sets_aside and failure.blame is Blame.CONNECTION and catch_for(block, failure) is None
 
 
 def catch_document(run: Run, sequence: Sequence, document: Document, failure: Failure) -> bool:
@@ -284,6 +291,8 @@ def _can_fail_individually(block: Try, document: Document, failure: Failure) -> 
     That requires a catch or `on_error` that handles the failure, and other documents that can
     continue.
     """
+    if spares_documents(block, failure):
+        return False
     if stops_failure(block, failure) and block.stage == BODY:
         remaining = block.inputs.count - len(block.lost) - len(block.caught)
         # If another piece of the document's input has failed, a different input remains.

@@ -75,7 +75,7 @@ async def test_each_error_reaches_its_own_document(api):
 
 async def test_the_first_error_in_the_list_fails_the_step(api):
     api.statuses = {7: 404, 8: 410}
-    outcome = await api.load(range(100))
+    outcome = await api.load(range(100), "on_error: fail")
     assert (outcome.state, "404" in outcome.error) == ("FAILED", True)
     assert max(api.calls) <= 7 + 15
 

@@ -122,7 +122,8 @@ def test_records_that_always_fail_do_not_stop_their_list(monkeypatch, failure, m
 @pytest.mark.parametrize("failure", [BAD_GATEWAY, TIMEOUT])
 def test_a_record_fails_if_the_target_serves_other_executions(monkeypatch, failure):
     load = Load(monkeypatch, failure, PUT, bad=(0,), is_serving=True)
-    assert load.run().reason == failure.code
+    assert (load.run().state, load.arrived) == ("FAILED", [1, 2, 3, 4])
+    assert [one.failure.code for one in load.letters] == [failure.code]
     assert load.now_ms < NOW_MS + MINUTE_MS
 
 
