@@ -6,7 +6,13 @@ from itertools import dropwhile
 
 from molecule.component.data_flow import Records
 from molecule.component.triggering import TRIGGER_PROPERTY
-from molecule.definition.analysis import block_members, origins, rereads, step_roles
+from molecule.definition.analysis import (
+    block_members,
+    exclusive_conditions,
+    origins,
+    rereads,
+    step_roles,
+)
 from molecule.definition.analysis.lineage import Lineage
 from molecule.definition.analysis.origins import Origin
 from molecule.definition.analysis.record_safety import scheduling_waits
@@ -170,9 +176,10 @@ class _Analysis:
             stores_versions=True,
             event_scope="" if self._has_event_key(head) else self._definition.name,
             is_refilled=any(
-                one.target == write.target
-                for one in map(writes.get, (x.path for x in step_roles.after(self._top, head.path)))
-                if one is not None
+                one.path in writes
+                and writes[one.path].target == write.target
+                and not exclusive_conditions.are_exclusive(head, one)
+                for one in step_roles.after(self._top, head.path)
             ),
         )
 

@@ -15,6 +15,8 @@ _ACCEPT: Final = f"`accept_warnings: [{_CODE}]`"
 
 def check(definition: ProcessDefinition, findings: Findings) -> None:
     """Refuse such a write. A message only gets a warning, because its receiver may compare."""
+    if definition.trigger.capabilities.serves_api:
+        _check_partial_events(definition, findings)
     if not write_order.has_event_versions(definition):
         return
     every = list(step_roles.nested(definition.steps))
@@ -32,6 +34,20 @@ def check(definition: ProcessDefinition, findings: Findings) -> None:
             findings.risk(_CODE, place, own.path, what, hint)
         else:
             findings.refuse(place, own.path, what, _hint(definition, step))
+
+
+def _check_partial_events(definition: ProcessDefinition, findings: Findings) -> None:
+    """Refuse a step's own version for partial events, because it leaves a late one out whole."""
+    for step in definition.declared_steps():
+        is_own = step.has_source_version and step.place.file == definition.file
+        if not is_own or _CODE in step.accepted_warnings:
+            continue
+        mappings = (step, *step_roles.before(definition.steps, step.path))
+        if any("partial" in one.config and one.config.anything("partial") for one in mappings):
+            what = "a late event would be left out with the fields that no newer event has sent"
+            hint = "move `source_version` to the trigger, which compares each field by itself"
+            place = (step.place.line, step.place.column)
+            findings.refuse(place, f"{step.path}.source_version", what, hint)
 
 
 def _is_exposed(definition: ProcessDefinition, step: StepNode) -> bool:

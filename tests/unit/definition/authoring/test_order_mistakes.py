@@ -223,3 +223,11 @@ def test_two_listeners_share_the_versions_of_their_records():
     other = job | {"process": "other", "trigger": job["trigger"] | {"path": "/b"}}
     assert warned(job, other) == []
     assert len(warned(job, process(UPSERT, name="other"))) == 2
+
+
+def test_partial_events_need_the_version_on_their_listener():
+    step = setting("a", "v") | {"partial": True}
+    assert refused_steps(step) == []
+    files = repository([process(step | {"source_version": "v"}, trigger=WEBHOOK)], CONNECTIONS)
+    result = lint({path: text.encode() for path, text in files.items()}, discover(), Limits())
+    assert ["to the trigger" in one.hint for one in result.faults] == [True]

@@ -91,6 +91,19 @@ async def test_a_repaired_newer_event_wins_although_it_arrived_first(tmp_path):
         assert (shop.rows(), await shop.open_failures()) == ([(1, 3)], [])
 
 
+@pytest.mark.parametrize(
+    ("deletes", "saves"),
+    [("s = 'gone'", "s != 'gone'"), ("s = 'gone'", "s = ''"), ("$boolean(s)", "$not($boolean(s))")],
+)
+async def test_an_equal_version_does_not_revive_a_deleted_record(tmp_path, deletes, saves):
+    steps = plain(DELETE, when=deletes, values={"id": "id"}), plain(UPSERT, when=saves)
+    async with listening(tmp_path, *steps) as (shop, receive):
+        await receive(order(1), order(3, "gone"), order(3))
+        assert shop.rows() == []
+        await receive(order(4))
+        assert shop.rows() == [(1, 4)]
+
+
 async def test_an_event_without_a_version_is_written(tmp_path):
     async with listening(tmp_path, plain(UPSERT)) as (shop, receive):
         await receive(order(3), order(None, "new"))
