@@ -3,7 +3,8 @@
 Each iteration runs as a child execution, so anything that belongs to the whole execution would end
 with that iteration.
 
-Invariant: a process that passes these checks behaves the same with and without `spread`.
+Invariant: a process that passes these checks behaves the same with and without `spread`, except
+that a `try` around the loop then has the default `each: false`.
 """
 
 from collections.abc import Iterator, Sequence

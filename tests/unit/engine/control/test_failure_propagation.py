@@ -30,6 +30,7 @@ steps:
     steps:
       - id: safe
         type: try
+        each: false
         body:
           - id: each
             type: foreach

@@ -88,6 +88,7 @@ def test_a_failure_inside_is_caught_by_the_caller() -> None:
 steps:
   - id: safe
     type: try
+    each: false
     body: [{id: it, type: call, process: bad}]
     catch: [{errors: [NO], steps: [{id: caught, type: map, to: {caught: n}}]}]
 """,

@@ -108,7 +108,7 @@ def test_the_round_of_a_repeat_and_a_caught_error_are_known_inside() -> None:
     inner = "{id: put, type: target.put, body: '[n, $execution.round, $error.code]'}"
     raised = "{id: no, type: raise, code: X}"
     caught = f"catch: [{{errors: [X], steps: [{foreach_step(inner)}]}}]"
-    again = f"{{id: again, type: try, body: [{raised}], {caught}}}"
+    again = f"{{id: again, type: try, each: false, body: [{raised}], {caught}}}"
     repeat = f"{{id: r, type: repeat, until: '$execution.round = 2', max: 3, steps: [{again}]}}"
     found = assert_same_with_spread(f"steps: [{repeat}]", *NUMBERS)
     assert ("e1/r/again/each/put/0~2", b'[0,2,"X"]') in found[3]
@@ -153,7 +153,8 @@ def test_an_error_of_a_round_is_that_of_the_foreach(more: str) -> None:
 def test_an_error_of_a_round_is_caught_by_its_class_around_the_foreach() -> None:
     caught = "catch: [{errors: [raised], steps: [{id: last, type: map, to: $error}]}]"
     body = f"body: [{foreach_step(BAD % ', on_error: fail')}]"
-    found = assert_same_with_spread(f"steps: [{{id: t, type: try, {body}, {caught}}}]", *NUMBERS)
+    steps = f"steps: [{{id: t, type: try, each: false, {body}, {caught}}}]"
+    found = assert_same_with_spread(steps, *NUMBERS)
     assert found[2][0].value["step"] == "t/each/no"
 
 
