@@ -17,7 +17,7 @@ import orjson
 from molecule.component.contract import Table
 from molecule.component.registry import Registry
 from molecule.config import Limits
-from molecule.definition.analysis.record_safety import guarantees, resent_requests
+from molecule.definition.analysis.record_safety import guarantees, key_names, resent_requests
 from molecule.definition.imported import packaging
 from molecule.definition.imported.components import ImportedConnectors
 from molecule.definition.process import accepted_warnings, guard_steps
@@ -404,6 +404,9 @@ class _Builder:
             if not record.is_called:
                 versions[definition.name] = self._build_version(file, definition, environment)
             del self.parsed[file]  # A large repository would not fit in memory once compiled.
+        if not (self.is_stored or increment.is_partial):
+            uses = {record.process: record.name_uses for record in increment.records.values()}
+            self.findings += key_names.between(uses, uses)
         if self.deployed is None and not increment.is_partial:
             self._check_repository(environment, increment.records)
         return tuple(versions[name] for name in sorted(versions))

@@ -18,7 +18,7 @@ from molecule.component.registry import Registry
 from molecule.component.spec import ConnectorSpec, FieldKind
 from molecule.config import Limits
 from molecule.definition import package as packages
-from molecule.definition.analysis.record_safety import guarantees
+from molecule.definition.analysis.record_safety import guarantees, key_names
 from molecule.definition.authoring import database_mistakes
 from molecule.definition.imported import packaging
 from molecule.definition.process import accepted_warnings
@@ -139,8 +139,8 @@ def of_package(
 def coded_warnings(package: bytes, registry: Registry, limits: Limits) -> dict[str, Any]:
     """Describe the coded `warnings` that a version does not accept, and what its `steps` accept.
 
-    The steps are keyed by path, and the empty path stands for the whole process. `table_writes` are
-    for the warnings that depend on other processes, and `on_sql_server` depend on a connection.
+    The steps are keyed by path, and the empty path stands for the whole process. `table_writes` and
+    `key_names` are compared with other processes, and `on_sql_server` depend on a connection.
     """
     content = packages.contents(package)
     files = _encode_files(content["files"])
@@ -178,6 +178,7 @@ def coded_warnings(package: bytes, registry: Registry, limits: Limits) -> dict[s
         "warnings": [{"finding": asdict(each), "step": step} for each, step in warnings.items()],
         "steps": steps | {"": at("", content["file"], 1, 1)},
         "writes": list(_writes(main.definition)) if main else [],
+        "key_names": list(map(tuple, key_names.of_process(main.definition))) if main else [],
         "table_writes": [
             tuple(write)
             for write in (shared_tables.of_process(main.definition, main.root) if main else ())

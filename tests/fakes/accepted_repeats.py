@@ -1,6 +1,6 @@
 """Let the harnesses deploy writes that have no key, so that tests can observe what those do.
 
-A deployment refuses such a write until its file accepts `missing_once_per`. The harnesses add that
+A deployment refuses such a write until its file accepts the refusal's code. The harnesses add that
 line to the files that a refusal names, as a user would, and leave all other files as they are.
 """
 
@@ -12,15 +12,15 @@ from molecule.component.registry import Registry
 from molecule.definition import package
 from molecule.definition.resources.build_results import BuildResult
 
-_CODE: Final = "missing_once_per"
-_REFUSED: Final = re.compile(rf"(processes/\S+?\.yaml):\d+:\d+ (?:(?!\\n).)*?\[{_CODE}\]")
+_CODES: Final = "missing_once_per|shared_once_per"
+_REFUSED: Final = re.compile(rf"(processes/\S+?\.yaml):\d+:\d+ (?:(?!\\n).)*?\[({_CODES})\]")
 _TOP_LEVEL_LIST: Final = re.compile(r"^accept_warnings: \[", re.MULTILINE)
 
 
 def after(refusal: str, files: Mapping[str, str]) -> dict[str, str] | None:
     """Return the files with the line that an error message asks for, if it does."""
-    paths = set(_REFUSED.findall(refusal)) & files.keys()
-    changed = {path: _accepting(files[path]) for path in paths}
+    refused = {path: code for path, code in _REFUSED.findall(refusal) if path in files}
+    changed = {path: _accepting(files[path], code) for path, code in refused.items()}
     return {**files, **changed} if changed else None
 
 
@@ -31,9 +31,9 @@ def build(files: Mapping[str, str], environment: str, registry: Registry) -> Bui
     return build(accepting, environment, registry) if accepting else built
 
 
-def _accepting(text: str) -> str:
+def _accepting(text: str, code: str) -> str:
     if text.startswith("{"):
-        return f'{{"accept_warnings": ["{_CODE}"], {text[1:]}'
+        return f'{{"accept_warnings": ["{code}"], {text[1:]}'
     if _TOP_LEVEL_LIST.search(text):
-        return _TOP_LEVEL_LIST.sub(rf"\g<0>{_CODE}, ", text)
-    return f"{text.removesuffix('\n')}\naccept_warnings: [{_CODE}]\n"
+        return _TOP_LEVEL_LIST.sub(rf"\g<0>{code}, ", text)
+    return f"{text.removesuffix('\n')}\naccept_warnings: [{code}]\n"

@@ -42,7 +42,7 @@ def warn(definition: ProcessDefinition, findings: Findings) -> None:
         findings.warnings.append(OptionalAdvisory(*place, step.path, what, hint, code))
     for step in block_members.in_place_of_blocks(steps):
         if step.place.file == definition.file:
-            for code, what, hint in _of_keys(step):
+            for code, what, hint in _of_keys(definition, step):
                 findings.risk(code, (step.place.line, step.place.column), step.path, what, hint)
 
 
@@ -94,7 +94,7 @@ def _of_request(
         )
 
 
-def _of_keys(step: StepNode) -> _Mistakes:
+def _of_keys(definition: ProcessDefinition, step: StepNode) -> _Mistakes:
     if record_risks.has_unstable_key(step):
         yield (
             WarningCode.UNSTABLE_KEY,
@@ -111,7 +111,10 @@ def _of_keys(step: StepNode) -> _Mistakes:
         yield (
             WarningCode.CONSTANT_KEY,
             "the `once_per` key is the same for all records, so only the first one is sent",
-            "name a field, as in `once_per: {payment: invoice_no}`, or confirm it with `once_for`",
+            (
+                f"name a field, as in {key_advice.once_per(definition, step)}, or confirm it with "
+                "`once_for`"
+            ),
         )
     if record_risks.has_unstable_version(step):
         yield (

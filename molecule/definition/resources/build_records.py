@@ -10,6 +10,7 @@ from typing import Final
 
 import orjson
 
+from molecule.definition.analysis.record_safety import key_names
 from molecule.definition.process.model import ProcessDefinition
 from molecule.definition.resources import shared_tables
 from molecule.definition.resources.build_results import Environment
@@ -34,6 +35,7 @@ class BuildRecord:
     trigger_position: Sequence[int]
     warnings: Sequence[Finding]
     table_writes: Sequence[shared_tables.TableWrite] = ()
+    name_uses: Sequence[key_names.NameUse] = ()
     digest: str = ""
 
     @classmethod
@@ -52,6 +54,7 @@ class BuildRecord:
             trigger.hearing.process if trigger.hearing is not None else "",
             (trigger.place.line, trigger.place.column),
             warnings,
+            name_uses=key_names.of_process(definition),
         )
 
 
@@ -120,6 +123,7 @@ def decode(encoded: bytes) -> dict[str, BuildRecord]:
     for file, fields in orjson.loads(encoded or b"{}").items():
         fields["warnings"] = [Finding(**one) for one in fields["warnings"]]
         fields["table_writes"] = [shared_tables.TableWrite(*one) for one in fields["table_writes"]]
+        fields["name_uses"] = [key_names.NameUse(*one) for one in fields["name_uses"]]
         records[file] = BuildRecord(**fields)
     return records
 

@@ -31,6 +31,7 @@ class WarningCode(StrEnum):
     OVERWRITTEN_VARIABLE = auto()
     PARTIAL_REPLACEMENT = auto()
     SHARED_EFFECT_KEY = auto()
+    SHARED_ONCE_PER = auto()
     SHARED_PREFIX = auto()
     SHARED_TABLE = auto()
     SKIPPED_REPLACEMENT = auto()

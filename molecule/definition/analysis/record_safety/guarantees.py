@@ -421,7 +421,7 @@ def _repeats(definition: ProcessDefinition, step: StepNode, *, is_tracked: bool)
     if step.appends_list and step.writes.kind is WriteKind.APPEND:
         fix = "merge the rows by their key instead of appending them"
     elif step.effect is Effect.ONCE and not (step.spec.inside or step.capabilities.writes_jointly):
-        fix = "name the effect and its record, as in `once_per: {payment: invoice_no}`"
+        fix = f"name the record, as in {key_advice.once_per(definition, step)}"
     elif step.relies_on_effect_key and not step.joins_rows:
         fix = f"name the record, as in {key_advice.effect_key(definition, step)}"
     elif is_tracked:

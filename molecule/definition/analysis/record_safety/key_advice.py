@@ -5,9 +5,22 @@ for a write that may overwrite therefore starts with the declaration that needs 
 """
 
 import json
+import re
+from typing import Final
 
 from molecule.definition.process.model import ProcessDefinition, StepNode
 from molecule.model.effect import Effect, WriteKind
+
+_NAME_LENGTH_MAX: Final = 62
+"""Leaves room for the `_` before a name that does not start with a letter."""
+
+
+def once_per(definition: ProcessDefinition, step: StepNode, key: str = "invoice_no") -> str:
+    """Return an example with a name that no other step has, because a name shares its keys."""
+    name = re.sub(r"[^\w.-]", ".", f"{definition.name}/{step.path}")[-_NAME_LENGTH_MAX:]
+    name = re.sub(r"^(?![A-Za-z_])", "_", name)
+    value = key if key.isidentifier() else "'" + key.replace("'", "''") + "'"
+    return f"`once_per: {{{name}: {value}}}`"
 
 
 def effect_key(definition: ProcessDefinition, step: StepNode, *, is_change: bool = False) -> str:

@@ -10,7 +10,12 @@ from typing import Final, NamedTuple
 
 from molecule.component.data_flow import Extent, Records
 from molecule.definition.analysis import inherited_keys, step_roles
-from molecule.definition.analysis.record_safety import key_advice, own_source, shared_keys
+from molecule.definition.analysis.record_safety import (
+    key_advice,
+    key_names,
+    own_source,
+    shared_keys,
+)
 from molecule.definition.process.model import ProcessDefinition, StepNode
 from molecule.definition.syntax.findings import Findings, OptionalAdvisory
 from molecule.definition.syntax.safe_yaml import YamlNode
@@ -25,11 +30,6 @@ _ACCEPTANCE: Final = f"if a repeat is meant, add `accept_warnings: [{_CODE}]` in
 _LISTENER_HINT: Final = (
     "name the field that identifies a request, as in `dedup: id`, or add `dedup: none` if callers "
     "send an Idempotency-Key or never resend"
-)
-_HINT: Final = "name the record, as in `once_per: {payment: invoice_no}`"
-_CHANGE_HINT: Final = (
-    "name the record, as in `once_per: {payment: invoice_no}`; to send each of its changes, add "
-    "the cursor to the key, as in `once_per: {update: '[id, updated_at]'}`"
 )
 _DISPATCH_HINT: Final = "put a `dedup` step before it, unless the other process has `once_per`"
 _HARMLESS: Final = (WriteKind.OVERWRITE, WriteKind.DELETE, WriteKind.REPLACE, WriteKind.CLEAR)
@@ -70,7 +70,7 @@ def refusals(definition: ProcessDefinition, warnings: Iterable[Finding]) -> list
     if definition.trigger.capabilities.is_called:
         return []  # Each caller reports the steps that it does not protect.
     colliding = {step.path for step in shared_keys.certain(definition)}
-    return [
+    refused = [
         replace(one, hint=f"{one.hint}; {_ACCEPTANCE}")
         if one.code == _CODE and one.where != "trigger"
         else one
@@ -78,6 +78,7 @@ def refusals(definition: ProcessDefinition, warnings: Iterable[Finding]) -> list
         if one.code == _CODE
         or (one.code == WarningCode.SHARED_EFFECT_KEY and one.where in colliding)
     ]
+    return [*refused, *key_names.within(definition)]
 
 
 def _repeated_by_resend(
@@ -201,7 +202,11 @@ def _fix(definition: ProcessDefinition, step: StepNode, repeat: _Repeat) -> str:
             "merge the rows by their key instead of appending them, as in `mode: merge, key: [id]`"
         )
     if step.effect is Effect.ONCE and not step.capabilities.writes_jointly:
-        hint = key_advice.with_choice(step, _CHANGE_HINT if repeat.is_change else _HINT)
+        hint = f"name the record, as in {key_advice.once_per(definition, step)}"
+        if repeat.is_change:
+            example = key_advice.once_per(definition, step, "[id, updated_at]")
+            hint += f"; to send each of its changes, add its version to the key, as in {example}"
+        hint = key_advice.with_choice(step, hint)
         return hint + "; if the request only reads, set `effect: pure`" * step.is_over_http
     subject = "change" if repeat.is_change else "record"
     key = key_advice.effect_key(definition, step, is_change=repeat.is_change)

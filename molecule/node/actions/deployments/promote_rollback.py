@@ -60,7 +60,7 @@ from molecule.node.replication import protobuf_conversion, rejections
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.replication.proposer import GroupResult
 from molecule.node.submission.submitter import find_deployment
-from molecule.node.tenants import destination_checks, strict_environments
+from molecule.node.tenants import destination_checks, shared_key_names, strict_environments
 from molecule.node.tenants.destination_checks import Uses
 from molecule.node.tenants.promotion_gate import PromotionGate, Proposal
 from molecule.wire.v1 import commands_pb2 as c
@@ -197,6 +197,11 @@ class VersionActions:
         is_new = active is None or active.version != (
             built.version if built else activation.version.id
         )
+        if is_new:
+            new = {activation.version.process: package}
+            await shared_key_names.require_own(
+                self._state(), self._sources, activation.environment, new, new
+            )
         if is_new and is_strict(settings := await self._sources.settings(activation.environment)):
             await strict_environments.require_accepted(
                 self._state(),

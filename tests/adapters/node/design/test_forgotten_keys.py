@@ -88,3 +88,24 @@ async def test_a_promotion_and_its_plan_warn(node):
     promotion = {"environment": "prod", "from_environment": "dev"}
     for body in (promotion | {"plan": True}, promotion):
         assert forgotten(await node.api("POST processes/job/promote", body))
+
+
+async def test_a_name_that_an_active_process_uses_for_another_target_is_refused(node):
+    def other(sent, environment="prod"):
+        files = repository(sent, environment=environment)["files"]
+        files["processes/other.yaml"] = files.pop("processes/job.yaml").replace("job", "other")
+        return {"files": files}
+
+    refund, promotion = step().replace("/pay", "/refund"), {"from_environment": "dev"}
+    await node.api(APPLY, repository(step()))
+    await node.api("POST apply?environment=dev", other(refund, "dev"))
+    for request, body in (
+        (PLAN, other(refund)),
+        (APPLY, other(refund)),
+        ("POST processes/other/promote", promotion | {"environment": "prod", "plan": True}),
+        ("POST processes/other/promote", promotion | {"environment": "prod"}),
+    ):
+        (finding,) = (await node.api(request, body, status=422))["findings"]
+        assert "`once_per: {other.pay: number}`" in finding["hint"]
+    await node.api(APPLY, other(step()))
+    await node.api(APPLY, other(refund.replace(KEY, f"{KEY}, accept_warnings: [shared_once_per]")))

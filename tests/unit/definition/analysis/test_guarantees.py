@@ -162,7 +162,8 @@ def test_steps_with_the_same_guarantee_share_a_line_and_a_reader_has_none():
     assert [one.steps for one in guarantees.describe(parse(PAY, second))] == [
         ("pay", "tip"),
         (),
-        ("pay", "tip"),
+        ("pay",),  # The advice gives each step a key name of its own.
+        ("tip",),
     ]
     assert guarantees.describe(parse(READ)) == ()
 

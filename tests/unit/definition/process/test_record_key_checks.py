@@ -1,5 +1,7 @@
 """Every environment refuses a write that can repeat a record, until its file names the record."""
 
+import re
+
 import pytest
 
 from molecule.config import Limits
@@ -40,7 +42,7 @@ def errors(repository):
 @pytest.mark.parametrize(
     ("write", "named", "fix"),
     [
-        (POST, "`once_per: {payment: invoice_no}`", "once_per: {invoice: number}"),
+        (POST, "`once_per: {job.send: invoice_no}`", "once_per: {invoice: number}"),
         (POST, "`effect: pure`", "effect: pure, output: replace"),
         (POST, "once_per", "effect: idempotent"),
         (POST, f"`{ACCEPT}`", ACCEPT),
@@ -119,3 +121,73 @@ def test_an_upgrade_keeps_what_a_file_has_accepted(code):
     texts = {path: content.decode() for path, content in old.items()}
     upgraded = process_files.migrate("processes/job.yaml", texts, urls={}).text
     assert errors(old | {"processes/job.yaml": upgraded.encode()}) == ()
+
+
+def sending(step, path="/a", key="update: id", more=""):
+    request = f"type: http.request, connection: api, method: POST, path: '{path}'"
+    return f"{{id: {step}, {request}, once_per: {{{key}}}, {more}}}"
+
+
+def with_other(repository, *steps):
+    other = files(HOURLY, [READ, *steps])["processes/job.yaml"].replace(b"job", b"other")
+    return repository | {"processes/other.yaml": other}
+
+
+BILL, SHIP = sending("bill"), sending("ship", "/b")
+STOP = "{id: end, type: stop}"
+
+
+@pytest.mark.parametrize(
+    ("steps", "is_refused"),
+    [
+        (f"{BILL}, {SHIP}", True),
+        (f"{BILL}, {sending('ship')}", True),
+        (f"{{id: both, type: parallel, paths: {{a: [{BILL}], b: [{SHIP}]}}}}", True),
+        (f"{{id: some, type: decision, if: due, then: [{BILL}]}}, {SHIP}", True),
+        (f"{{id: last, type: try, body: [{BILL}], finally: [{SHIP}]}}", True),
+        (f"{{id: one, type: decision, if: due, then: [{BILL}], else: [{SHIP}]}}", False),
+        (f"{{id: one, type: try, body: [{BILL}], catch: [{{steps: [{SHIP}]}}]}}", False),
+        (f"{{id: one, type: decision, if: due, then: [{BILL}, {STOP}]}}, {SHIP}", False),
+        (f"{BILL}, {sending('ship', '/b', 'job.ship: id')}", False),
+        (f"{BILL}, {sending('ship', '/b', more='accept_warnings: [shared_once_per]')}", False),
+    ],
+)
+def test_two_steps_that_one_record_can_reach_need_two_names(steps, is_refused):
+    found = errors(files(HOURLY, [READ, steps]))
+    assert [one.code for one in found] == ["shared_once_per"] * is_refused
+    assert all("ship: id}`" in one.hint for one in found)
+
+
+@pytest.mark.parametrize(
+    ("other", "is_refused"),
+    [
+        (sending("post", "/b/${id}"), True),
+        (sending("post", "/a/${id}").replace("POST", "PATCH"), True),
+        ("{id: add, type: sql.insert, connection: db, table: a, once_per: {update: id}}", True),
+        (sending("post", "/a/${number}", "update: number"), False),
+        (sending("post", "/b", "other.post: id"), False),
+        (sending("post", "/b", more="accept_warnings: [shared_once_per]"), False),
+    ],
+)
+def test_two_processes_share_a_name_only_for_one_target(other, is_refused):
+    found = errors(with_other(files(HOURLY, [READ, sending("bill", "/a/${id}")]), other))
+    assert [one.code for one in found] == ["shared_once_per"] * 2 * is_refused
+
+
+def test_two_processes_may_share_the_same_alternatives():
+    choice = f"{{id: one, type: decision, if: due, then: [{BILL}], else: [{SHIP}]}}"
+    assert errors(with_other(files(HOURLY, [READ, choice]), choice)) == ()
+
+
+def test_a_stored_version_with_a_shared_name_still_builds():
+    repository = with_other(files(HOURLY, [READ, BILL, SHIP]), sending("post", "/c"))
+    assert package.build(repository, "dev", REGISTRY, is_stored=True).findings == ()
+
+
+def test_the_advised_lines_of_two_steps_can_be_pasted():
+    steps = [POST, POST.replace("id: send", "id: copy")]
+    lines = [
+        re.findall(r"`(once_per: .*?)`", x.hint)[0] for x in errors(files(HOURLY, [READ, *steps]))
+    ]
+    fixed = [step.replace("FIX", line) for step, line in zip(steps, lines, strict=True)]
+    assert errors(files(HOURLY, [READ, *fixed])) == ()
