@@ -98,7 +98,7 @@ def remember(state: ClusterState, execution: Execution, version: Version, change
             state.time_ms,
             state.serial_last,
             signals=tuple(signal.body_digest for signal in signals.values()) if signals else (),
-            rerun=event_reruns.first_status(execution),
+            rerun=event_reruns.first_status(state, execution),
             key_kept_ms=execution.key_kept_ms,
         ),
     )

@@ -27,6 +27,8 @@ FIELDS: Final[dict[str, int]] = {
     "ImportRecords.reconciled": 13,
     "RecordKey.equal_request": 13,
     "RecordVersion.fields": 13,
+    "SubmitExecution.event_record": 13,
+    "SubmitExecution.event_version": 13,
     "WriteEntry.lands_within_ms": 13,
 }
 """The rules version that added each field to an existing protobuf message, keyed by

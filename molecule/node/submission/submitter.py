@@ -182,7 +182,8 @@ class Submitter:
         for position, (submission, stamp) in enumerate(
             zip(request.submissions, stamps, strict=True)
         ):
-            if stamp.idempotency_key:
+            # An operator's retry has the input of a request, but is no resend of it.
+            if stamp.idempotency_key and not submission.origin:
                 derived_keys[position] = listener_requests.scoped_key(
                     deployment.environment, version.process, stamp.idempotency_key
                 )
@@ -511,6 +512,8 @@ class Submitter:
             version=version.id,
             input=stored,
             concurrency_key=stamp.concurrency_key,
+            event_version=stamp.event_version,
+            event_record=stamp.event_record,
             track=stamp.track,
             actor=protobuf_conversion.actor_to_wire(actor),
             token_owner=actor.owner.subject if actor.owner else "",

@@ -3342,6 +3342,8 @@ class DoorStamp(_message.Message):
     IDEMPOTENCY_KEY_FIELD_NUMBER: _builtins.int
     KEY_KEPT_MS_FIELD_NUMBER: _builtins.int
     RERUNS_AT_ONCE_FIELD_NUMBER: _builtins.int
+    EVENT_VERSION_FIELD_NUMBER: _builtins.int
+    EVENT_RECORD_FIELD_NUMBER: _builtins.int
     IGNORES_BODY_FIELD_NUMBER: _builtins.int
     INPUT_FIELD_NUMBER: _builtins.int
     REFUSED_FIELD_FIELD_NUMBER: _builtins.int
@@ -3354,6 +3356,10 @@ class DoorStamp(_message.Message):
     key_kept_ms: _builtins.int
     """The lifetime of that key; 0: the deduplication window."""
     reruns_at_once: _builtins.bool
+    """See `SubmitExecution`."""
+    event_version: _builtins.str
+    """See `SubmitExecution`."""
+    event_record: _builtins.bytes
     """See `SubmitExecution`."""
     ignores_body: _builtins.bool
     """A request with a known key is a repeat even if its body differs."""
@@ -3375,13 +3381,15 @@ class DoorStamp(_message.Message):
         idempotency_key: _builtins.str = ...,
         key_kept_ms: _builtins.int = ...,
         reruns_at_once: _builtins.bool = ...,
+        event_version: _builtins.str = ...,
+        event_record: _builtins.bytes = ...,
         ignores_body: _builtins.bool = ...,
         input: _builtins.bytes = ...,
         refused_field: _abc.Mapping[_builtins.str, _builtins.str] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["code", b"code", "concurrency_key", b"concurrency_key", "idempotency_key", b"idempotency_key", "ignores_body", b"ignores_body", "input", b"input", "key_kept_ms", b"key_kept_ms", "message", b"message", "refused_field", b"refused_field", "reruns_at_once", b"reruns_at_once", "track", b"track"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["code", b"code", "concurrency_key", b"concurrency_key", "event_record", b"event_record", "event_version", b"event_version", "idempotency_key", b"idempotency_key", "ignores_body", b"ignores_body", "input", b"input", "key_kept_ms", b"key_kept_ms", "message", b"message", "refused_field", b"refused_field", "reruns_at_once", b"reruns_at_once", "track", b"track"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -1,6 +1,7 @@
 """Apply what a listener declares to its requests and responses, on behalf of the node process."""
 
 import asyncio
+import hashlib
 import time
 from collections.abc import Callable
 from typing import Final
@@ -9,9 +10,12 @@ import structlog
 
 from molecule.component.http_response import Answer
 from molecule.component.listener_protocols import ListenerApi
+from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.definition.resources.build_results import RunnableProcess
 from molecule.model.codec import payload
+from molecule.model.document import Document
 from molecule.model.errors import MoleculeError, NotFound
+from molecule.model.records import source_versions
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 
@@ -46,7 +50,7 @@ async def stamp(
     except MoleculeError as error:
         field = refused_field(error) if is_listener_request else {}
         return w.DoorStamp(code=error.code, message=error.message, refused_field=field)
-    return w.DoorStamp(
+    result = w.DoorStamp(
         concurrency_key=keys.concurrency_key,
         track=dict(keys.track),
         idempotency_key=keys.idempotency_key,
@@ -55,6 +59,16 @@ async def stamp(
         ignores_body=stamper.ignores_body,
         input=converted,
     )
+    if is_listener_request and documents and stamper.options.overlap == "replace":
+        _add_event(result, documents[0])
+    return result
+
+
+def _add_event(result: w.DoorStamp, request: Document) -> None:
+    record = (request.properties.get(TRIGGER_PROPERTY) or {}).get("record") or {}
+    result.event_version = source_versions.parse(record.get("version"))
+    if (key := record.get("key")) is not None:
+        result.event_record = hashlib.sha256(str(key).encode(errors="surrogatepass")).digest()
 
 
 def refused_field(error: MoleculeError) -> dict[str, str]:

@@ -30,6 +30,7 @@ from molecule.cluster.rules.executions import (
 )
 from molecule.cluster.rules.scheduling import (
     maintenance_mode,
+    newest_events,
     overlap_policy,
     placement,
     quotas,
@@ -84,7 +85,7 @@ def submit_execution(
     process's `overlap` policy.
     """
     is_redrive = command.HasField("redrive")
-    command = event_reruns.as_rerun(state, command)
+    command = _as_rerun(state, command)
     previous_outcome = _repeat_outcome(state, command)
     if previous_outcome is not None:
         if command.names_event and isinstance(previous_outcome, Applied):
@@ -119,12 +120,13 @@ def submit_execution(
 
     if is_external:
         quotas.charge_rate(state, command.environment, changes)
-    for older in (
-        ()
-        if is_redrive or ignore_overlap
-        else overlap_policy.executions_to_replace(state, version, command)
-    ):
-        _cancel_replaced(state, older, changes, replaced_by=command.execution)
+    newer = newest_events.newer_than(state, version, command)
+    # The repair of an older event is an operator's decision, so it queues instead of ending.
+    is_outdated = bool(newer) and not command.origin
+    if not (is_redrive or ignore_overlap or newer):
+        newest_events.remember(state, version, command)
+        for older in overlap_policy.executions_to_replace(state, version, command):
+            _cancel_replaced(state, older, changes, replaced_by=command.execution)
     label = record_queues.derive_key(state, version, command)
     node = None
     hint_refused = "no_hint"
@@ -169,10 +171,21 @@ def submit_execution(
         dead_letter_commands.resolve_by_redrive(state, command, execution, changes)
     if execution.origin or is_redrive:
         repairs.on_accepted(state, execution, command, changes)
-    if node is not None:
+    if is_outdated:
+        _cancel_replaced(state, execution, changes, replaced_by=newer)
+    elif node is not None:
         transitions.assign(state, execution, node, changes, facts={"reason": "hint"})
     outcome_facts = {"execution": execution.id, "state": str(execution.state)}
     return Applied(execution.token, outcome_facts)
+
+
+def _as_rerun(state: ClusterState, command: wire.SubmitExecution) -> wire.SubmitExecution:
+    """Return a failed event's resend as its retry, unless a newer event has replaced it since."""
+    rerun = event_reruns.as_rerun(state, command)
+    if rerun is command or command.trigger_token:
+        return rerun
+    version = _version_for(state, command)
+    return command if version and newest_events.newer_than(state, version, rerun) else rerun
 
 
 def _inherit_key_position(
@@ -311,7 +324,9 @@ def _validate(
         if command.next_through != (group.through if group is not None else 0) + 1:
             return Rejected("position_moved")
     limit = limit_reached(state, name)
-    if not limit and stored_keys.lacks_room(state, command):
+    if not limit and (
+        stored_keys.lacks_room(state, command) or newest_events.lacks_room(state, version, command)
+    ):
         limit = "stored_keys_max"
     return Rejected("overloaded", {"limit": limit}) if limit else None
 
@@ -352,7 +367,7 @@ def is_overloaded(
     name = (command.environment, ProcessName(command.process))
     if not limit_reached(state, name) and _quota_rejection(state, command, time_ms) is None:
         return False
-    return _repeat_outcome(state, event_reruns.as_rerun(state, command)) is None
+    return _repeat_outcome(state, _as_rerun(state, command)) is None
 
 
 def new_execution(

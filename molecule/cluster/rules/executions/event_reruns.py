@@ -4,7 +4,7 @@ A rerun is a retry: it names the first execution as its origin, and so has the s
 dedup record of that first execution tracks what its successors (reruns, retries and redrives) did.
 
 Invariant: an event is rerun only if no execution completed it, and none of its executions may have
-performed a `once` effect or ran a compensation.
+performed a `once` effect or ran a compensation. A cancelled request is never rerun.
 """
 
 from typing import Final
@@ -35,6 +35,7 @@ has completed, which is then the successor.
 ONLY_TRACKED: Final = 1
 """A `rerun_failed_before_ms` that no failure precedes. A repeat still gets a repair's result."""
 REDRIVE_KEY_PREFIX: Final = "deadletter/"
+_FINAL_CANCEL_RULES: Final = 13
 
 
 def as_rerun(state: ClusterState, command: wire.SubmitExecution) -> wire.SubmitExecution:
@@ -154,13 +155,13 @@ def on_awaited_ended(
         on_dispatched(state, caller, changes)
 
 
-def first_status(execution: Execution) -> str:
+def first_status(state: ClusterState, execution: Execution) -> str:
     """Return `EndedExecution.rerun` for an execution that has just finished."""
     if not execution.is_rerunnable or execution.origin:
         return ""
     if execution.state is ExecutionState.COMPLETED:
         return ""
-    return ALLOWED if _left_no_trace(execution) else BLOCKED
+    return ALLOWED if _may_run_again(state, execution) else BLOCKED
 
 
 def on_finished(
@@ -179,7 +180,8 @@ def on_finished(
     if is_completed and is_whole and state.rules_version >= replay_table.REQUEST_RERUNS:
         return _update(state, original, RESUMED, execution.id, changes)
     is_tracked = original.rerun == RUNNING and execution.is_rerunnable
-    status = ALLOWED if is_tracked and not is_completed and _left_no_trace(execution) else BLOCKED
+    is_allowed = is_tracked and not is_completed and _may_run_again(state, execution)
+    status = ALLOWED if is_allowed else BLOCKED
     return _update(state, original, status, original.successor, changes)
 
 
@@ -195,7 +197,11 @@ def is_redrive(execution: Execution) -> bool:
     return execution.idempotency_key.startswith(REDRIVE_KEY_PREFIX)
 
 
-def _left_no_trace(execution: Execution) -> bool:
+def _may_run_again(state: ClusterState, execution: Execution) -> bool:
+    # A sender resends by itself, whereas a file, which has a group, is put back on purpose.
+    is_withdrawn = execution.state is ExecutionState.CANCELLED and not execution.group
+    if is_withdrawn and state.rules_version >= _FINAL_CANCEL_RULES:
+        return False
     # After a restore, effects may have happened of which the cluster has no record.
     is_restored = execution.progress is not None and bool(execution.progress.assume)
     return not execution.lasting_effects and not is_restored

@@ -68,6 +68,16 @@ def test_a_once_effect_or_compensation_of_any_run_rules_out_a_rerun(options) -> 
     assert deliver(replica, "e3") == ("e1", "FAILED")
 
 
+@pytest.mark.parametrize(("group", "answer"), [("", "e1"), ("inbox/a.csv", "e2")])
+def test_only_a_file_runs_again_after_a_cancellation(group: str, answer: str) -> None:
+    replica, fields = Replica(), {"idempotency_key": "file", "group": group}
+    replica.submit("e1", rerun_failed_before_ms=1, **fields)
+    replica.say(cancel_execution=wire.CancelExecution(execution="e1"))
+    replica.at_ms += 10
+    outcome = replica.submit("e2", rerun_failed_before_ms=replica.at_ms, **fields)
+    assert outcome.facts["execution"] == answer
+
+
 def test_a_failure_of_the_current_delivery_is_not_rerun() -> None:
     assert deliver(failed_file(), "resent", opened_ms_ago=20) == ("e1", "FAILED")
 
