@@ -157,6 +157,22 @@ def _repeats(
             yield _Repeat(what)
     elif _gets_records_of_files(definition, earlier):
         yield _Repeat("if a corrected file repeats a record, this step applies it again")
+    elif _gets_edited_rows(definition, step):
+        what = "after any edit of a row, the trigger brings that row to this step again"
+        yield _Repeat(what, is_change=True)
+
+
+def _gets_edited_rows(definition: ProcessDefinition, step: StepNode) -> bool:
+    declared, config = definition.trigger.capabilities, definition.trigger.config
+    if not declared.delivers_rows_once or declared.consumes_input:
+        return False
+    if declared.mixes_tables:
+        # Each document describes one change, so a table or a topic of them is a log.
+        is_stored = step.appends_list or step.writes.is_tabular or step.capabilities.writes_jointly
+        return step.effect is Effect.ONCE and not is_stored
+    # A watermark that is also the key never changes, so it finds only new rows.
+    watermark = config.optional_text("watermark") if "watermark" in config else None
+    return watermark is None or watermark.casefold() != config.text("key").casefold()
 
 
 def _unpacks_once(step: StepNode) -> bool:

@@ -191,3 +191,26 @@ def test_the_advised_lines_of_two_steps_can_be_pasted():
     ]
     fixed = [step.replace("FIX", line) for step, line in zip(steps, lines, strict=True)]
     assert errors(files(HOURLY, [READ, *fixed])) == ()
+
+
+WATCH = "{type: sql.watch, connection: db, table: invoices, key: id, FIX}"
+CAPTURE = "{type: sql.cdc, connection: db, publication: shop, slot: shop}"
+
+
+@pytest.mark.parametrize(
+    ("trigger", "write", "is_refused"),
+    [
+        (WATCH.replace("FIX", "watermark: updated_at"), POST, True),
+        (WATCH.replace("FIX", "watermark: updated_at"), INSERT, True),
+        (WATCH.replace("FIX", "watermark: updated_at"), POST.replace("POST", "PUT"), False),
+        (WATCH.replace("FIX", "watermark: id"), POST, False),
+        (WATCH, POST, False),
+        (CAPTURE, POST, True),
+        (CAPTURE, INSERT, False),
+    ],
+)
+def test_a_trigger_that_delivers_an_edited_row_again_needs_a_key(trigger, write, is_refused):
+    found = package.read(files(trigger, [write]), REGISTRY)
+    assert found.findings == ()
+    assert [one.code for one in found.refusals()] == ["missing_once_per"] * is_refused
+    assert all("updated_at" in one.hint for one in found.refusals())
