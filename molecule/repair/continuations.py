@@ -53,6 +53,11 @@ def redrives(case: Case, letter: DeadLetter, request: RepairRequest) -> Iterator
         start = lookups.redrive_start(case.profile, letter.stood_at)
         # A request that may have arrived must stay the same, and a lookup could undo an edit.
         is_fixed = letter.may_be_done or letter.is_unreadable or request.is_corrected
+        is_remapped = lookups.is_remapped(case, letter.stood_at)
+        failed = lookups.restart(case, letter.stood_at, is_remapped=is_remapped)
+        if failed and not is_fixed and steps[failed.restarts_at].index < steps[start].index:
+            without = replace(request, skipped=(*request.skipped, *failed.restart_writes))
+            yield _redrive(case, letter, without, failed.restarts_at, untouched=failed.alternatives)
         fresh = "" if is_fixed else lookups.fresh_start(case, letter.stood_at)
         if fresh and steps[fresh].index < steps[start].index:
             held = steps[letter.stood_at]

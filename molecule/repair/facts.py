@@ -136,6 +136,8 @@ class Case:
     """Whether any attempt ran on another version than the repair would."""
     has_old_mapping: bool = False
     """Whether the steps before `begins_at` may have changed since they produced the document."""
+    row_place: str | None = None
+    """The `StepProfile.row_place` of the stored row, if this version would read the same row."""
     letter: DeadLetter | None = None
     begins_at: str = ""
     is_part: bool = False

@@ -29,10 +29,25 @@ def fresh_start(case: Case, stood_at: str) -> str:
     steps, former = case.profile.steps, (case.former_profile or case.profile).steps
     if stood_at not in steps or stood_at not in former:
         return ""
-    held, is_remapped = steps[stood_at], steps[stood_at].mapping != former[stood_at].mapping
+    held, is_changed = steps[stood_at], is_remapped(case, stood_at)
     # The stored document has the form that the earlier version has given it.
     fitting = (path for path in held.sources if path in former[stood_at].sources)
-    return next((path for path in fitting if is_remapped or steps[path].is_lookup), "")
+    return next((path for path in fitting if is_changed or steps[path].is_lookup), "")
+
+
+def restart(case: Case, stood_at: str, *, is_remapped: bool) -> StepProfile | None:
+    """Return the failed step if its document's row should start again at `restarts_at`."""
+    held = case.profile.steps.get(stood_at)
+    if held is None or not held.restarts_at or case.row_place != held.row_place:
+        return None
+    return held if is_remapped or held.has_lost_lookup else None
+
+
+def is_remapped(case: Case, path: str) -> bool:
+    """Return whether the repair's version gives a step other documents than the failed one did."""
+    held = case.profile.steps.get(path)
+    former = (case.former_profile or case.profile).steps.get(path)
+    return bool(held and former and held.mapping != former.mapping)
 
 
 def needs_input(case: Case, failed: str) -> bool:

@@ -248,12 +248,23 @@ def _candidates(case: Case, request: RepairRequest) -> Iterator[Plan]:
         ways = tuple(sorted(ways, key=lambda way: way is not Way.RESUME))
     for way in ways:
         if way is Way.RERUN:
+            yield from _reruns_of_row(case, request)
             yield _rerun(case, request)
         elif case.letter is not None:
             yield from continuations.redrives(case, case.letter, request)
         else:
             yield continuations.resume(case, request)
     yield from of_whole
+
+
+def _reruns_of_row(case: Case, request: RepairRequest) -> Iterator[Plan]:
+    """Yield the rerun that maps the row of a failed redrive again, if that may help."""
+    failed = lookups.restart(case, case.begins_at, is_remapped=case.has_old_mapping)
+    # A request that may have arrived must stay the same, and a new start would undo an edit.
+    is_owed = case.state == ExecutionState.FAILED and not (case.past.once or request.has_new_keys)
+    if failed and is_owed and case.past.is_complete:
+        without = replace(request, skipped=(*request.skipped, *failed.restart_writes))
+        yield reruns.rerun(replace(case, begins_at=failed.restarts_at), without)
 
 
 def _rerun(case: Case, request: RepairRequest) -> Plan:
@@ -283,11 +294,10 @@ def _prefers_rerun(case: Case) -> bool:
     if case.letter is not None:
         # The stored document has the values that the earlier version has mapped.
         held = case.profile.steps.get(case.letter.stood_at)
-        former = (case.former_profile or case.profile).steps.get(case.letter.stood_at)
         is_remapped = bool(case.version and held and held.rewinds_to)
         if case.is_load:
             # Running a whole load again is worth it only for a row that cannot arrive otherwise.
-            is_changed = bool(held and former and held.mapping != former.mapping)
+            is_changed = lookups.is_remapped(case, case.letter.stood_at)
             is_remapped &= is_changed and not lookups.fresh_start(case, case.letter.stood_at)
         return case.is_part or is_remapped or lookups.needs_input(case, case.letter.stood_at)
     step = case.position.step

@@ -331,6 +331,27 @@ class FailureReach:
 
 
 @dataclass(frozen=True, slots=True)
+class Restart:
+    """The earliest step at which a failed document's row can start again, as that step got it."""
+
+    step: str
+    place: str
+    """Names that row in every version: the step that has output it, or "" for the trigger."""
+    writes: tuple[str, ...] = ()
+    """The writes that the row would pass for a second time."""
+    is_mapped: bool = False
+    """Whether a step on the way replaces the row."""
+
+
+@dataclass(slots=True)
+class Restarts:
+    """The results of `record_safety/repeatable_steps.py`, which executions fill in as needed."""
+
+    by_step: dict[str, Restart | None] = field(default_factory=dict)
+    kept_places: dict[str, str] | None = None
+
+
+@dataclass(frozen=True, slots=True)
 class MaxFailed:
     """The number or percentage of documents that may fail before the execution is FAILED."""
 
@@ -757,6 +778,7 @@ class ProcessDefinition:
         default_factory=dict, init=False, compare=False, repr=False
     )
     """By step path. The first execution that needs them fills them in, so builds do not pay."""
+    restarts: Restarts = field(default_factory=Restarts, init=False, compare=False, repr=False)
     batching: BatchingPlan = field(default=BatchingPlan(), kw_only=True)
     write_order: WriteOrder = field(default_factory=WriteOrder, kw_only=True, compare=False)
     partial_writes: Mapping[str, PartialWrite] = field(default_factory=dict, kw_only=True)

@@ -74,6 +74,8 @@ class FrameDecoder:
         sequence.unmatched_depth = tree.get("unmatched")
         sequence.left = tree.get("left", 0)
         sequence.is_incomplete = tree.get("lacks", False)
+        if "unmapped" in tree:
+            sequence.unmapped = {place: self.documents(part) for place, part in tree["unmapped"]}
         if "records" in tree:
             sequence.records = {step: self.documents(part) for step, part in tree["records"]}
         if self.variables is not None:

@@ -20,6 +20,7 @@ from molecule.engine.checkpoints.frame_decoder import FrameDecoder
 from molecule.engine.checkpoints.stream_codec import RecordRange
 from molecule.engine.checkpoints.variable_codec import VariableDecoder, VariableEncoder
 from molecule.engine.flow import quoted_secrets as stored_quotes
+from molecule.engine.flow.failures import mapped_documents
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.events import OpenIntent
 from molecule.engine.protocol.instructions import Blob
@@ -73,6 +74,7 @@ def encode(run: Run, stored: Collection[Digest] = ()) -> EncodedPosition:
     # Known limit: every checkpoint of a large file lists all its chunks.
     variables = VariableEncoder(run.variables) if run.variables is not None else None
     writer = _FrameEncoder(stored, variables, shares_input=run.load is not None)
+    writer.has_unmapped_rows = bool(run.dead_letter_count or run.paused)
     roots = [
         writer.sequence(root)
         for place, root in enumerate(run.roots)
@@ -319,7 +321,7 @@ class _FrameEncoder:
     def __init__(
         self, stored: Collection[Digest], variables: VariableEncoder | None, *, shares_input: bool
     ) -> None:
-        self._shares_input = shares_input
+        self._shares_input, self.has_unmapped_rows = shares_input, False
         self._stored, self._variables = stored, variables
         self.blobs: dict[Digest, Blob] = {}
         self.names: dict[Digest, DocumentRef] = {}
@@ -342,6 +344,8 @@ class _FrameEncoder:
             tree["lacks"] = True
         if sequence.records:
             tree["records"] = self._named(sequence.records)
+        if self.has_unmapped_rows and (unmapped := mapped_documents.to_checkpoint(sequence)):
+            tree["unmapped"] = self._named(unmapped)
         if sequence.error is not None:
             tree["error"] = sequence.error.to_dict()
         if sequence.dropped:

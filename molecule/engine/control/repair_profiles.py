@@ -91,6 +91,7 @@ class _Analysis:
         sources = repeatable_steps.find(self._top, node)
         # A redrive can neither start inside such a block, nor know what its other paths have done.
         is_whole = not places or bool(start_at_step.entry_of(places))
+        restart = None if is_whole else repeatable_steps.restart_of(self._definition, path)
         return StepProfile(
             path=path,
             index=index,
@@ -156,6 +157,10 @@ class _Analysis:
             sources=() if is_whole else sources.repeatable,
             passed_writes=sources.writes,
             has_lost_lookup=sources.has_lost_lookup,
+            restarts_at=restart.step if restart else "",
+            row_place=restart.place if restart else "",
+            restart_writes=restart.writes if restart else (),
+            is_mapped=bool(restart and restart.is_mapped),
             entry=start_at_step.entry_of(places) if places else path.rpartition("/")[0],
             needs_list=tuple(self._needing_list_among(later, around)),
             compares_list=tuple(

@@ -18,6 +18,7 @@ from molecule.engine.flow.failures import (
     empty_rollbacks,
     error_catching,
     in_doubt_branches,
+    mapped_documents,
     split_records,
 )
 from molecule.engine.operations import (
@@ -103,6 +104,7 @@ def advance(run: Run, sequence: Sequence) -> None:
         body_retries.before_step(run, sequence, node)
     if node.data_flow.records is Records.SPLITS:
         split_records.before_step(run, sequence, node)
+    mapped_documents.before_step(run, sequence, node)
     step_runner.start(run, sequence, node, is_loose=is_loose)
 
 

@@ -27,6 +27,7 @@ from molecule.engine.flow.failures import (
     dead_letter_parents,
     error_catching,
     lone_failures,
+    mapped_documents,
     split_records,
     unknown_results,
 )
@@ -253,12 +254,14 @@ def _dead_letter(
         if run.unknown_results:
             letter = unknown_results.marked(run, sequence, letter)
         run.dead_letter(letter, failure, stood_at=node.path, counts=counts)
+        mapped_documents.on_dead_letter(run, sequence, document)
         return
 
     def store_record(holder: Sequence) -> None:
         if record := split_records.newly_failed(run, holder, split, document):
             letter = dead_letter_parents.attach(run, holder, record)
             run.dead_letter(letter, failure, stood_at=split, counts=counts)
+            mapped_documents.on_dead_letter(run, holder, record)
             body_retries.on_dead_letter(holder, record)
             mark_lost(holder, record)
 

@@ -93,6 +93,8 @@ class Sequence:
     """The `StepContext.unread` of the current call."""
     records: Mapping[str, DocumentList] = _NO_RECORDS
     """The input of each step that has split records (`flow/failures/split_records.py`)."""
+    unmapped: Mapping[str, DocumentList] = _NO_RECORDS
+    """The rows that a mapping has replaced, by place (`flow/failures/mapped_documents.py`)."""
 
     def __post_init__(self) -> None:
         self.is_incomplete = self.is_incomplete or (

@@ -305,6 +305,8 @@ class Run:
         """For each `dedup` step, the rows that a block had delivered before it failed."""
         self.source_rows: dict[str, SourceRows] = {}
         """For each read that may be repeated after a wait, what it has returned."""
+        self.unmapped_inputs: dict[str, DocumentList] = {}
+        """The row that a redrive's dead letter has stored, by place, for its next dead letter."""
         self.waiting_for_key: list[Effects] = []
         """The operations waiting for another effect with the same key."""
         self.drains: list[Scope | Effects] = []

@@ -1,21 +1,24 @@
-"""Find the earlier steps that a stored document can pass again, so that its lookups are current.
+"""Find the earlier steps that a stored document can pass again, for current lookups and mappings.
 
-Invariant: a step is listed only if the stored document still has all that the step has read.
+Invariant: `find` lists a step only if the stored document still has all that the step has read.
 """
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Final, NamedTuple
 
 from molecule.component.data_flow import Records
 from molecule.component.purposes import Store
 from molecule.definition.analysis import origins, step_roles
+from molecule.definition.analysis.record_safety import decided_writes
 from molecule.definition.process import state_usage
-from molecule.definition.process.model import OutputMode, StepNode
+from molecule.definition.process.model import OutputMode, ProcessDefinition, Restart, StepNode
 from molecule.model.effect import Effect
 
 _ALL: Final = ""
 """Stands for every field of a document."""
+_WHOLE_BLOCKS: Final = ("block:paths", "block:rounds")
+_SINGLE_PATH_BLOCKS: Final = ("block", "block:each")
 _UNSTABLE: Final = re.compile(r"\$(?:uuid|random|now|millis)\b")
 
 
@@ -62,6 +65,69 @@ def find(steps: Sequence[StepNode], failed: StepNode) -> Sources:
         else:
             has_lost_lookup |= any(map(is_lookup, step_roles.nested([step])))
     return Sources(tuple(repeatable[::-1]), tuple(writes[::-1]), has_lost_lookup)
+
+
+def restart_of(definition: ProcessDefinition, path: str) -> Restart | None:
+    """Return where the row of a document that fails at this step can start again, if anywhere."""
+    known = definition.restarts.by_step
+    if path not in known:
+        known[path] = _restart(definition.steps, path)
+    return known[path]
+
+
+def kept_places(definition: ProcessDefinition) -> Mapping[str, str]:
+    """Return the `Restart.place` of each step whose input a later dead letter needs."""
+    if definition.restarts.kept_places is None:
+        every = list(step_roles.nested(definition.steps)) if _has_rows(definition) else []
+        found = (restart_of(definition, one.path) for one in every)
+        definition.restarts.kept_places = {x.step: x.place for x in found if x and x.is_mapped}
+    return definition.restarts.kept_places
+
+
+def _has_rows(definition: ProcessDefinition) -> bool:
+    """Return False if a record is the whole input of its execution, which can simply run again."""
+    trigger = definition.trigger
+    return (
+        bool(definition.rereads.reads)
+        or trigger.capabilities.delivers_rows_once
+        or step_roles.may_start_with_many(trigger)
+        or any(map(step_roles.saves_progress, definition.all_steps()))
+    )
+
+
+def _restart(steps: Sequence[StepNode], path: str) -> Restart | None:
+    is_known = any(one.path == path for one in step_roles.nested(steps))
+    if not is_known or any(map(_has_state, step_roles.before(steps, path))):
+        return None
+    start, place, writes, is_mapped = path, "", list[str](), False
+    # Each step on the way must find the same place, so only the step itself may end the search.
+    for step in _route(steps, path):
+        if step_roles.is_inside(path, step):
+            if step.undo or step.capabilities.into or step.spec.per in _WHOLE_BLOCKS:
+                place = f"{step.path}/"
+                break
+            if writes and (step.when or step.spec.per not in _SINGLE_PATH_BLOCKS):
+                return None  # The block may now choose a path to which these writes do not belong.
+        elif step_roles.delivers(step) and _can_leave_out(step) and not _sets(step):
+            writes.append(step.path)
+        elif all(map(_keeps_rows_apart, inside := list(step_roles.nested([step])))):
+            if not all(_can_repeat(one, set(), writes) for one in inside):
+                return None
+            is_mapped |= any(map(decided_writes.reshapes, inside))
+        else:
+            place = step.path
+            break
+        start = step.path
+    return Restart(start, place, tuple(writes[::-1]), is_mapped)
+
+
+def _keeps_rows_apart(step: StepNode) -> bool:
+    """Return whether a step leaves at most one document for a row, and can run for it again."""
+    if step.paths:
+        may_copy = step.spec.per in _WHOLE_BLOCKS or step.capabilities.joins_source
+    else:
+        may_copy = step_roles.may_split(step)
+    return not (may_copy or step.members) and _can_repeat(step, set(), ())
 
 
 def is_lookup(step: StepNode) -> bool:

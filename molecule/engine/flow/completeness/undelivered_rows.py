@@ -16,7 +16,7 @@ from molecule.definition.analysis import step_roles
 from molecule.definition.process.model import OnError, StepNode
 from molecule.engine.flow import record_marks, step_contexts
 from molecule.engine.flow.completeness import set_aside_rows
-from molecule.engine.flow.failures import dead_letter_parents
+from molecule.engine.flow.failures import dead_letter_parents, mapped_documents
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import StepNote
@@ -261,6 +261,7 @@ def _dead_letter(
     for document in run.lists.documents(documents):
         kept = dead_letter_parents.attach(run, sequence, document)
         run.dead_letter(kept, failure, stood_at=sequence.steps[sequence.index].path, counts=False)
+        mapped_documents.on_dead_letter(run, sequence, document)
 
 
 def _hold_step(run: Run, step: StepNode, reason: str, effect_keys: Iterable[str] | None) -> None:

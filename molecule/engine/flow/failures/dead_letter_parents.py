@@ -4,7 +4,7 @@ from collections.abc import Iterable
 from typing import Final
 
 from molecule.engine.flow import step_contexts
-from molecule.engine.flow.failures import redriven_variables, unknown_results
+from molecule.engine.flow.failures import mapped_documents, redriven_variables, unknown_results
 from molecule.engine.state.execution_variables import DEAD_LETTER_PROPERTY
 from molecule.engine.state.frames import Sequence
 from molecule.engine.state.run_state import Run
@@ -52,5 +52,5 @@ def restore(run: Run, documents: Iterable[Document]) -> tuple[Document, ...]:
             parent = Document(DocumentId(document.id.rpartition(".")[0]), None)
             run.parents.add(parent.with_typed(document.properties[_PROPERTY]))
             document = document.with_properties({}, without=(_PROPERTY,))
-        restored.append(document)
+        restored.append(mapped_documents.restored(run, document))
     return tuple(restored)

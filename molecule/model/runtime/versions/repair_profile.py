@@ -99,6 +99,14 @@ class StepProfile:
     """The earlier writes, which such a start must leave out."""
     has_lost_lookup: bool = False
     """Whether it also depends on a lookup at which its document cannot start."""
+    restarts_at: str = ""
+    """The earliest step at which its document's row can start again, as that step got it."""
+    row_place: str = ""
+    """Names that row in every version."""
+    restart_writes: tuple[str, ...] = ()
+    """The writes that such a start must leave out."""
+    is_mapped: bool = False
+    """Whether its document differs from that row."""
     entry: str = ""
     """The enclosing block at which an execution must start instead, if any."""
     needs_list: tuple[str, ...] = ()

@@ -13,7 +13,7 @@ from molecule.model.effect import ITEMS_REFUSED, LIST_REFUSED, Effect
 from molecule.model.records.write_claims import OUTDATED
 from molecule.model.runtime.execution_states import TERMINAL, ExecutionState
 from molecule.model.runtime.versions.repair_profile import RepairProfile
-from molecule.node.actions.repair import newer_work
+from molecule.node.actions.repair import inputs, newer_work
 from molecule.node.actions.repair.neighbours import Neighbour, Neighbours
 from molecule.node.actions.repair.run_history import HistoryCache, RunHistory
 from molecule.node.actions.repair.sources import Owner, RepairSources, letter_of, owner_of
@@ -118,6 +118,7 @@ class CaseReader:
             case,
             is_closed=record is not None and record.is_closed,
             begins_at=view["begins_at"],
+            row_place=await self._row_place(case, view, view["begins_at"], content or b""),
             has_old_mapping=case.has_other_version and await self._has_old_mapping(case, view),
             position=self._position(view, point),
             input_problem=self._input_problem(view, version, case.profile, content),
@@ -160,6 +161,7 @@ class CaseReader:
         case = replace(
             case,
             letter=letter,
+            row_place=await self._row_place(case, view, letter.stood_at, content),
             refused_write=row.error if row.error_code == OUTDATED else "",
             partly_refused=_partly_refused(case, letter.failed_at, row.error_code, row.error),
             taken_over_by=taken_over_by,
@@ -235,6 +237,21 @@ class CaseReader:
             if step is None or step.mapping != first.mapping:
                 return True
         return False
+
+    async def _row_place(self, case: Case, view: View, path: str, content: bytes) -> str | None:
+        """Return the place of a failed document's row, unless this version reads other rows."""
+        if not ((held := case.profile.steps.get(path)) and held.restarts_at):
+            return None
+        family = await self.family(case.origin)
+        reader = await self._sources.view(family.reader_of(case.execution))
+        former = reader and await self._sources.former_profile(owner_of(view), reader["version"])
+        if not (former and (old := former.steps.get(path)) and old.restarts_at):
+            return None
+        # A mapping would take a column that the old query lacked for an empty value.
+        if former.steps[old.restarts_at].mapping != case.profile.steps[held.restarts_at].mapping:
+            return None
+        is_row = not (old.is_mapped or family.is_part(case.execution))
+        return old.row_place if is_row else inputs.row_place(content)
 
     async def _guarded(self, case: Case, attempts: list[str]) -> frozenset[str]:
         """Return the steps whose earlier requests all had the key that the repair would check."""

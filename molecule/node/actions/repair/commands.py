@@ -70,7 +70,8 @@ class RepairCommands:
             submission.repair.CopyFrom(repair)
             submission.came_at_ms = LONG_AGO_MS if view.get("assume") else 0
             if view["begins_at"]:
-                submission.begins_at = view["begins_at"]
+                is_rerun = plan.way is Way.RERUN
+                submission.begins_at = plan.begins_at if is_rerun else view["begins_at"]
                 submission.concurrency_key = view["concurrency_key"]
                 submission.track.update(view["track"])
             if plan.way is Way.RESUME and subject.point is not None:

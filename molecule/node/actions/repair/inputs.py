@@ -15,6 +15,7 @@ from molecule.data.rows.long_results import SUMMARY_MEDIA_TYPE
 from molecule.model.codec import lossless_json, payload
 from molecule.model.document import Stored
 from molecule.model.effect import RENEWAL_PROPERTY, REWRITE_MARK
+from molecule.model.encoding import unmapped_rows
 from molecule.model.errors import InvalidInput, WrongState
 from molecule.model.naming.ids import DocumentId
 from molecule.node.actions.repair.sources import letter_id, letter_of
@@ -31,7 +32,15 @@ def of_dead_letter(row: DeadLetterRow, stored: bytes, options: Mapping[str, Any]
         return stored
     (document,) = payload.decode_documents(stored)
     value = payload.decode_value(lossless_json.dumps(options["document"]))
-    return payload.encode_documents([document.with_value(value)])
+    return payload.encode_documents([unmapped_rows.detached(document).with_value(value)])
+
+
+def row_place(content: bytes) -> str | None:
+    """Return the place of the row that is stored with a dead letter's document, if one is."""
+    if unmapped_rows.VALUE_PROPERTY.encode() not in content:
+        return None
+    document, *others = payload.decode_documents(content)
+    return None if others else unmapped_rows.place_of(document)
 
 
 def _as_trigger_input(name: str, row: DeadLetterRow, content: bytes) -> bytes:
@@ -76,7 +85,8 @@ def edit_input(content: bytes, edits: Mapping[str, Any], *, execution: str) -> b
     return payload.encode_documents(
         [
             replace(
-                one.with_value(values.get(_marked(one.id, ""), one.value)), id=_marked(one.id, mark)
+                unmapped_rows.detached(one).with_value(values.get(_marked(one.id, ""), one.value)),
+                id=_marked(one.id, mark),
             )
             for one in documents
         ]

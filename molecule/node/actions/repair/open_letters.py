@@ -10,6 +10,7 @@ from typing import Final
 
 from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.model.codec import lossless_json
+from molecule.model.encoding import unmapped_rows
 from molecule.model.runtime.failures import error_details
 from molecule.node.actions.repair.sources import Owner, RepairSources, letter_id
 from molecule.node.documents.dead_letter_reader import DeadLetterReader
@@ -98,7 +99,10 @@ class OpenLetters:
         for document in documents:
             document.pop("id", None)
             document.pop(error_details.FIELD, None)
-            facts.append((document.get("properties") or {}).pop(TRIGGER_PROPERTY, None))
+            properties = document.get("properties") or {}
+            for name in unmapped_rows.PROPERTIES:
+                properties.pop(name, None)
+            facts.append(properties.pop(TRIGGER_PROPERTY, None))
         return OpenLetter(brief, _digest(documents), _digest(facts))
 
 

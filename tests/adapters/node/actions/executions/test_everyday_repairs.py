@@ -7,6 +7,7 @@ from tests.adapters.node.actions.executions.test_repair_by_reading import (
     CURSOR,
     PAY_ONCE,
     SET_ASIDE,
+    priced,
     with_,
 )
 from tests.fakes.invoice_application import open_billing
@@ -122,3 +123,100 @@ async def test_a_corrected_version_takes_over_a_request_that_is_still_resent(bil
     assert "still waits for `verify`" in (await billing.plan())["effects"][0]
     await node._run(state.executions[name])
     assert (await billing.repair(), billing.paid) == ([], [2])
+
+
+SEND_PRICE = with_(PAY_ONCE, "body: {id: '${id}', price: '${$require(price, \"no price\")}'}")
+WITHOUT_PRICE = "{id: row, type: map, to: {id: id}}"
+DOUBLED = priced("price * 2")
+WATCH = {"type": "file.watch", "connection": "files", "pattern": "*.csv", "format": "csv"}
+WATCH |= {"after": {x: {"move": f"{x}/"} for x in ("completed", "failed")}}
+WATCH |= {"stable_for": "0s", "if_same_name": "correction"}
+WATCH |= {"layout": {"kinds": {"id": "integer", "price": "integer"}}}
+AFTER_MAPPING = {
+    "request": [SEND_PRICE],
+    "dead letter": [with_(SEND_PRICE, SET_ASIDE)],
+    "write in between": [BOOK, SEND_PRICE],
+    "loop": [f"{{id: each, type: foreach, steps: [{BOOK}, {SEND_PRICE}]}}"],
+    "decision": [f"{{id: by, type: decision, if: id > 0, then: [{SEND_PRICE}]}}"],
+}
+
+
+@pytest.mark.parametrize("tried_before", [False, True])
+@pytest.mark.parametrize("shape", AFTER_MAPPING)
+async def test_the_rows_of_a_cursor_pass_a_corrected_mapping(billing, shape, tried_before):
+    await billing.deploy(CURSOR, WITHOUT_PRICE, *AFTER_MAPPING[shape])
+    await billing.run()
+    if tried_before:
+        assert (await billing.repair(), billing.paid) == ([], [])
+    await billing.deploy(CURSOR, DOUBLED, *AFTER_MAPPING[shape])
+    assert await billing.repair() == []
+    assert prices_paid(billing) == [(id_, 20) for id_ in ALL]
+    has_write = BOOK in "".join(AFTER_MAPPING[shape])
+    assert [id_ for id_, _ in billing.rows("ledger")] == (ALL if has_write else [])
+    assert await billing.open_failures() == 0
+
+
+@pytest.mark.parametrize(
+    ("wrong", "corrected", "price"),
+    [
+        ([priced("price * -1")], [], 10),
+        ([priced("price * -1")], [DOUBLED.replace("id: row", "id: renamed")], 20),
+        ([with_(priced("price * -1"), "merge: true")], [with_(DOUBLED, "merge: true")], 20),
+        ([], [DOUBLED], 20),
+    ],
+    ids=["removed", "renamed", "overwritten field", "added"],
+)
+async def test_a_correction_may_change_the_mapping_steps(billing, wrong, corrected, price):
+    await billing.deploy(CURSOR, *wrong, PAY_ONCE)
+    await billing.run(refused=[2])
+    await billing.deploy(CURSOR, *corrected, PAY_ONCE)
+    assert await billing.repair() == []
+    assert (billing.paid, prices_paid(billing)[1]) == (ALL, (2, price))
+
+
+async def test_a_row_of_a_long_list_passes_a_corrected_mapping(tmp_path):
+    store = "{id: keep, type: sql.upsert, connection: db, table: prices, match: [id]}"
+    async with open_billing(tmp_path, batch_rows=2) as billing:
+        billing.sql("INSERT INTO invoices (id, price) VALUES (5, 10), (6, 3), (7, 10)")
+        await billing.deploy(CURSOR, priced("price - 5"), store)
+        await billing.run()
+        await billing.deploy(CURSOR, priced("price + 5"), store)
+        assert await billing.repair() == []
+        assert billing.rows("prices")[4:] == [(5, 5), (6, 8), (7, 5)]
+
+
+async def test_a_row_of_a_watched_file_passes_a_corrected_mapping(billing):
+    (billing.folder / "a.csv").write_text("id,price\n1,10\n2,3\n")
+    await billing.deploy(priced("price > 5 ? price"), SEND_PRICE, trigger=WATCH)
+    await billing.node.poll()
+    await billing.node.settle()
+    assert billing.paid == [1]
+    await billing.deploy(DOUBLED, SEND_PRICE, trigger=WATCH)
+    assert (await billing.repair(), prices_paid(billing)) == ([], [(1, 10), (2, 6)])
+
+
+async def test_a_lookup_of_a_cursor_is_repeated_although_a_mapping_has_dropped_its_key(billing):
+    await billing.deploy(CURSOR, LOOK_UP, priced("product.price"), SEND_PRICE)
+    await billing.run()
+    billing.sql("INSERT INTO prices VALUES (2, 8)")
+    assert await billing.repair() == []
+    assert prices_paid(billing) == [(1, 7), (2, 8), (3, 7), (4, 7)]
+
+
+async def test_a_row_that_has_changed_since_is_not_mapped_again_without_an_answer(billing):
+    await billing.deploy(CURSOR, WITHOUT_PRICE, SEND_PRICE)
+    await billing.run()
+    billing.sql("UPDATE invoices SET price = 1 WHERE id = 2")
+    await billing.deploy(CURSOR, DOUBLED, SEND_PRICE)
+    (question,) = await billing.repair()
+    assert "the source has changed" in question
+    assert billing.paid == [1, 3, 4]
+
+
+async def test_a_stored_row_without_a_column_of_the_corrected_query_clears_nothing(billing):
+    store = "{id: keep, type: sql.upsert, connection: db, table: prices, match: [id]}"
+    await billing.deploy(CURSOR, priced("id = 1 ? -1 : 5"), store)
+    await billing.run()
+    await billing.deploy(CURSOR.replace("id, price", "id, paid"), priced("paid + 1"), store)
+    await billing.repair()
+    assert (billing.rows("prices")[0], await billing.open_failures() > 0) == ((1, 7), True)
