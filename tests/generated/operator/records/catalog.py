@@ -146,7 +146,7 @@ WRITES = {
     "customers": Write(
         [_http("find", "GET", "/customers/${id}", output={"into": "found"}), _CUSTOMER]
     ),
-    "pay": Write([_http("pay", "POST", "/pay/${version}", effect="once")], counted_by="version"),
+    "pay": Write([_http("pay", "POST", "/pay/${version}")], counted_by="version"),
     "invoice": Write(
         [_http("invoice", "POST", "/invoice/${id}", once_per={"invoice": "id"})],
         counted_by="id",
@@ -164,16 +164,8 @@ RECEIPT = _sql("receipt", "upsert", table="receipts", match=["id"])
 RECEIPT |= {"values": {"id": "id", "number": "$number(sent.number)"}}
 """Stores a part of the response to `invoice`."""
 
-APPROVAL = [
-    {
-        "id": "review",
-        "type": "approval",
-        "when": "price > 1",
-        "show": {"id": "id", "price": "price"},
-    }
-    | {"ask_once_per": {"invoice": "id"}},
-    {"id": "allowed", "type": "filter", "if": "price <= 1 or decision.choice = 'approve'"},
-]
+APPROVAL = {"id": "review", "type": "approval", "when": "price > 1"}
+APPROVAL |= {"show": {"id": "id", "price": "price"}, "ask_once_per": {"invoice": "id"}}
 REJECTED_PRICE = 3
 
 

@@ -30,6 +30,8 @@ def generate(seed, without=()):
         if is_wanted and used.isdisjoint(without) and is_well_defined(job):
             job = hazards.equipped(rare, hazard, job, without) if hazard else job
             job = replace(job, has_transactions=seed % 7 == 3 and "transaction" not in without)
+            if seed % 13 == 6 and job.on_error:
+                job = replace(job, on_error="fail")
             return replace(job, seed=seed, events=tuple(_events(draw, job)))
 
 
@@ -52,7 +54,7 @@ def _job(draw, feed, poll):
         changes=draw.choice(("updates", "deletes", "partial", "new")),
         has_dedup=not poll and draw.random() < 0.2,
         has_mapping=draw.random() < 0.25,
-        on_error=draw.choice(("fail", "fail", "dead_letter", "fail_document")),
+        on_error=draw.choice(("", "", "dead_letter", "fail_document")),
         block=draw.choice(list(catalog.BLOCKS)) if draw.random() < 0.5 else "",
         neutral=tuple((name, draw.choice((0, 0, 1))) for name in neutral),
         options={name: draw.choice(catalog.OPTIONS[name]) for name in options},

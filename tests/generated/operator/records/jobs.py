@@ -17,7 +17,8 @@ class Job:
     has_dedup: bool = False
     has_transactions: bool = field(default=False, kw_only=True)
     has_mapping: bool = False
-    on_error: str = "fail"
+    on_error: str = ""
+    """The setting of every write. If empty, the writes have none."""
     block: str = ""
     neutral: tuple = ()
     """The steps that should not matter, each with the number of the write that it precedes.
@@ -89,7 +90,7 @@ class Job:
         return [{"molecule": 2} | one for one in processes]
 
     def _body(self):
-        steps = [*catalog.APPROVAL] * (self.hazard == "approvals")
+        steps = [catalog.APPROVAL] * (self.hazard == "approvals")
         for number, name in enumerate(self.writes):
             write = WRITES[name]
             own = [self._equipped(name, step) for step in write.steps]
@@ -101,9 +102,11 @@ class Job:
         return steps + [catalog.MARK] * (self.poll == "unpaid")
 
     def _equipped(self, name, step):
-        """Return a step of a write, with the settings that the job's hazard adds."""
+        """Return a step of a write, with the settings that the job's changes or hazard need."""
         if step["type"] == "decision":
             return step | {"else": [self._equipped(name, one) for one in step["else"]]}
+        if self.changes == "partial" and step["type"] == "sql.upsert":
+            step = step | {"partial": True}
         if self.hazard == "second_writer":
             if step["type"] == "sql.upsert":
                 step = step | {"values": {one: one for one in catalog.FIELDS[:4]}}
@@ -134,8 +137,7 @@ class Job:
             inner = {name: value for name, value in step.items() if name not in outer}
             block = {"type": "transaction", "connection": step["connection"]}
             step = outer | block | {"steps": [inner | {"id": f"{step['id']}-row"}]}
-        handling = {} if self.on_error == "fail" else {"on_error": self.on_error}
-        return step | {"timeout": "60s"} | handling
+        return step | ({"on_error": self.on_error} if self.on_error else {})
 
     def _neutral_steps(self, position):
         names = [name for name, at in self.neutral if at == position]
