@@ -180,8 +180,10 @@ class Player(Commands):
         has_own_order = {"concurrency", "overlap"} & job.options.keys()
         # An insert after `diff` has no key, so its runs keep their turns.
         is_keyed = job.has_keys and "ledger" not in job.writes
-        # Nor has a `dispatch`, unless it inherits one.
-        is_keyed &= job.block != "dispatch and wait" or job.poll in ("dedup", "diff")
+        # The plug-in does not declare that it keeps a change whole, so no key passes it.
+        inherits = job.poll == "dedup" or (job.poll == "diff" and not job.has_plug_ins)
+        # A payment and a `dispatch` have no key unless they inherit one.
+        is_keyed &= inherits or (job.block != "dispatch and wait" and "pay" not in job.writes)
         # Nor has a `transaction` without `effect_key`.
         is_keyed &= not (job.has_transactions and "exact" in job.writes)
         if job.hazard == "approvals":
