@@ -90,6 +90,13 @@ class NextSteps:
         failure = FailedStep(row.environment, row.process, step, row.error_code, details)
         return await self._derive(failure, version="")
 
+    async def first_dead_letter(self, execution: str) -> DeadLetterRow | None:
+        """Return an open dead letter of an execution, or else a resolved one."""
+        if row := await self._open_dead_letter(execution):
+            return row
+        page = await self._dead_letters.page(DeadLetterQuery(execution=execution), limit=1)
+        return next(iter(page.rows), None)
+
     async def _open_dead_letter(self, execution: str) -> DeadLetterRow | None:
         query = DeadLetterQuery(execution=execution)
         page = await self._dead_letters.page(

@@ -37,8 +37,13 @@ class RecordNames:
             view = await self.execution(name, {})
             step, code = view.get("step") or "", view.get("error_code") or ""
             details = await self.next_steps.details(name, step, code)
+            # A run whose records have failed one by one has no failed document of its own.
+            is_summary = view.get("dead_letters") and error_details.RECORD_NAME not in details
+            row = await self.next_steps.first_dead_letter(name) if is_summary else None
         except MoleculeError:
             return ""
+        if row is not None and (record := of_dead_letter(row)):
+            return record
         keys = ", ".join(f"{key} {value}" for key, value in view.get("track", {}).items())
         # A cancelled execution has no failed document. Derived keys are digests, and name nothing.
         if not keys and (key := view.get("concurrency_key") or "")[:1].isalnum():

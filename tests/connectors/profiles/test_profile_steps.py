@@ -202,7 +202,7 @@ def test_fields_that_the_profile_does_not_declare_pass_through():
     built = desk.build(
         "steps:\n  - {id: it, connection: app, type: app.tickets.list}\n"
         "  - {id: set, connection: app, type: app.tickets.update, record_id: '${id}', "
-        "values: {colour: '${shade}'}}\n"
+        "values: {colour: '${shade}'}, effect: idempotent}\n"
     )
     assert not built.findings
     assert not [one for one in built.warnings if "shade" in str(one) or "colour" in str(one)]

@@ -33,7 +33,9 @@ async def warnings_of_run(db, *steps):
     return [one for one in warnings if one.endswith("[skipped_replacement]")]
 
 
-@pytest.mark.parametrize("value", ["'1'", "$trigger.period", "$variables.p"])
+@pytest.mark.parametrize(
+    "value", ["'1'", "$trigger.period", "$variables.p", "'$substring($trigger.name, 2, 1)'"]
+)
 @pytest.mark.parametrize(("read", "new"), [(READ, []), (SOME, [(1, 10)])], ids=["none", "some"])
 async def test_a_period_that_is_known_without_rows_is_replaced(db, value, read, new):
     assert await warnings_of_run(db, SET, read, WRITE % f"where: {{id: {value}}}") == []
@@ -46,7 +48,6 @@ async def test_a_period_that_is_known_without_rows_is_replaced(db, value, read, 
         [READ, BY_ROW],
         [READ, WRITE % "where: {id: id}, if_empty: clear"],
         [READ, WRITE % "where: {id: id}, when_empty: run"],
-        [READ, WRITE % "where: {id: '$substring($trigger.name, 2, 1)'}"],
         [READ, WRITE % "where: {id: $trigger.misspelled}"],
         [READ, WRITE % "where: {id: $properties.period}"],
         [READ, BY_ROW, "{id: done, type: log, message: done, when_empty: run}"],

@@ -116,12 +116,10 @@ async def test_a_block_that_meets_a_claim_rolls_back_and_runs_again(tmp_path, mo
         assert_stored(shop, ("a", 1, 2), ("b", 3))
 
 
-async def test_a_run_warns_about_a_total_that_the_block_leaves_as_it_was(tmp_path):
+async def test_a_block_fails_rather_than_guess_what_an_absent_total_means(tmp_path):
     async with shop_of(tmp_path, [HEADER | {"values": {"id": "id", "total": "total"}}]) as shop:
-        first = await shop.run({"rows": [{"id": "a", "total": 3}]})
+        await shop.run({"rows": [{"id": "a", "total": 3}]})
         second = await shop.run({"rows": [{"id": "a"}]})
 
         assert list(shop.sql("SELECT * FROM heads")) == [("a", 3)]
-        assert not (await shop.node.read("execution", first)).get("source_warnings")
-        warnings = (await shop.node.read("execution", second))["source_warnings"]
-        assert warnings[0].startswith("in step all/head, `total` has no value for some records")
+        assert "partial" in (await shop.node.read("execution", second))["error"]
