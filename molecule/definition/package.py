@@ -541,6 +541,12 @@ class _Builder:
             definition = replace(definition, schemas=tuple(schemas.values()))
         if not self.is_built and definition.trigger.capabilities.is_schedule:
             self._check_calendar(definition, root.items["trigger"])
+        if not (self.is_built or self.is_stored):
+            from molecule.definition.shapes import dropped_keys
+
+            errors = dropped_keys.errors(definition, self.tables)
+            # A step of a called process may already have been reported for that file.
+            self.findings += [one for one in errors if one not in self.findings]
         warnings = () if self.is_built else self._warn(definition, root, parsed.warnings)
         self.parsed[file] = ParsedProcess(definition, root, frozenset(engine.called), warnings)
         return definition

@@ -62,6 +62,13 @@ def infer(
     return inference.shape(source_tree.parse(source), document)
 
 
+def absent_fields(source: str, document: Shape) -> list[str]:
+    """Return the fields that an expression reads without a test, and that no document has."""
+    inference = _Inference(source, {"$$": document}, None)
+    inference.shape(source_tree.parse(source), document)
+    return inference.absent
+
+
 class _Inference:
     def __init__(self, source: str, variables: dict[str, Shape], report: Report | None) -> None:
         self._source, self._variables, self._report = source, variables, report
@@ -70,6 +77,7 @@ class _Inference:
         self._is_testing = False
         self._tested: set[str] = set()
         """The fields whose absence the expression allows for."""
+        self.absent: list[str] = []
 
     def shape(self, term: Term, context: Shape) -> Shape:
         operands = term.operands
@@ -102,6 +110,8 @@ class _Inference:
             return _for_each(context, shape)
         if self._is_testing:
             self._tested.add(term.text)
+        if owner.kind is Kind.OBJECT and not owner.is_open and term.text not in self._tested:
+            self.absent.append(term.text)
         if self._report and owner.kind is not Kind.UNKNOWN and owner.family is not Family.JSON:
             self._report_absent(term, owner, self._report)
         return UNKNOWN

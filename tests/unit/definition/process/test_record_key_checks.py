@@ -214,3 +214,35 @@ def test_a_trigger_that_delivers_an_edited_row_again_needs_a_key(trigger, write,
     assert found.findings == ()
     assert [one.code for one in found.refusals()] == ["missing_once_per"] * is_refused
     assert all("updated_at" in one.hint for one in found.refusals())
+
+
+MAP = "{id: row, type: map, to: {id: id, name: name}}"
+PUT = POST.replace("POST, path: /", "PUT, path: '/rows/${id}'")
+UPSERT = "{id: send, type: sql.upsert, connection: db, table: copies, match: id, FIX}"
+
+
+@pytest.mark.parametrize(
+    ("write", "setting"),
+    [
+        (POST, "once_per: {update: '[id, updated_at]'}"),
+        (POST, """once_per: {update: 'id & "-" & updated_at'}"""),
+        (INSERT, "effect_key: updated_at"),
+        (PUT, "record_key: {row: updated_at}"),
+        (PUT, "source_version: updated_at"),
+        (UPSERT, "source_version: updated_at"),
+        (UPSERT, "source_version: at, values: {id: id, at: updated_at}"),
+    ],
+)
+def test_a_key_field_that_a_mapping_has_dropped_is_refused(write, setting):
+    repository = files(HOURLY, [READ, MAP, write], on_step=setting)
+    (error,) = errors(repository)
+    assert f"`{setting.partition(':')[0]}` uses the field updated_at" in error.what
+    assert package.build(repository, "dev", REGISTRY, is_stored=True).findings == ()
+    for mapping in ("updated_at: changed}", "name: name}, merge: true", "name: name}, when: due"):
+        steps = [READ, MAP.replace("name: name}", mapping), write]
+        assert errors(files(HOURLY, steps, on_step=setting)) == ()
+
+
+@pytest.mark.parametrize("key", ["reference ?? id", "$parent.number", "$trigger.date & id"])
+def test_a_key_that_needs_no_dropped_field_is_accepted(key):
+    assert errors(files(HOURLY, [READ, MAP, POST], on_step=f"once_per: {{sent: '{key}'}}")) == ()
