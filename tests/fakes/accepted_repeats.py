@@ -12,7 +12,7 @@ from molecule.component.registry import Registry
 from molecule.definition import package
 from molecule.definition.resources.build_results import BuildResult
 
-_CODES: Final = "missing_once_per|shared_once_per"
+_CODES: Final = "missing_once_per|shared_once_per|blocking_record"
 _REFUSED: Final = re.compile(rf"(processes/\S+?\.yaml):\d+:\d+ (?:(?!\\n).)*?\[({_CODES})\]")
 _TOP_LEVEL_LIST: Final = re.compile(r"^accept_warnings: \[", re.MULTILINE)
 

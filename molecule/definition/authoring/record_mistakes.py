@@ -25,15 +25,15 @@ def warn(definition: ProcessDefinition, findings: Findings) -> None:
     """Add the warnings for a process, including those in the files that it calls."""
     steps = list(step_roles.nested(definition.steps))
     requests = list(filter(record_risks.is_request, steps))
-    source = own_source.find(definition) if requests else None
+    asks = any(one.capabilities.offers_choice for one in steps)
+    source = own_source.find(definition) if requests or asks else None
     for step in requests:
         place = (step.place.file, step.place.line, step.place.column)
         for code, what, hint in _of_request(definition, source, step):
             findings.warnings.append(OptionalAdvisory(*place, step.path, what, hint, code))
     for step in steps if source else ():
-        if _blocks_other_records(definition, source, step):
+        if what := _of_approval(definition, source, step):
             place = (step.place.file, step.place.line, step.place.column)
-            what = "one undecided approval holds up all later runs, and their records"
             hint = "name its record, as in `ask_once_per: {invoice: invoice_no}`"
             code = WarningCode.BLOCKING_RECORD
             findings.warnings.append(OptionalAdvisory(*place, step.path, what, hint, code))
@@ -59,13 +59,17 @@ def _of_two_steps(
         yield step, WarningCode.SHARED_EFFECT_KEY, what, hint
 
 
-def _blocks_other_records(
+def _of_approval(
     definition: ProcessDefinition, source: SourceProfile | None, step: StepNode
-) -> bool:
+) -> str:
+    """Return what goes wrong because an approval does not name its record, if anything."""
+    if record_risks.asks_again(definition, source, step):
+        return "a later run can read a rejected record again, and this step then asks again"
     if not record_risks.lacks_record_key(definition, source, step):
-        return False
+        return ""
     decided = turns.decide(definition, source)
-    return decided.takes_turns and not decided.passes_waiting_run
+    is_blocking = decided.takes_turns and not decided.passes_waiting_run
+    return "one undecided approval holds up all later runs, and their records" * is_blocking
 
 
 def _of_request(

@@ -6,7 +6,7 @@ The warnings and the lines under "NOT protected" both come from these decisions.
 from collections.abc import Iterator
 from typing import Final
 
-from molecule.definition.analysis import step_roles
+from molecule.definition.analysis import inherited_keys, step_roles
 from molecule.definition.analysis.record_safety import bad_records, own_source
 from molecule.definition.process.model import OnError, OutputMode, ProcessDefinition, StepNode
 from molecule.definition.process.replication import expression_facts
@@ -52,6 +52,18 @@ def lacks_record_key(
     earlier = _between(definition, source.step, step)
     is_per_row = earlier is not None and not _is_combined(earlier)
     return is_per_row and own_source.reads_again(definition, source)
+
+
+def asks_again(definition: ProcessDefinition, source: SourceProfile | None, step: StepNode) -> bool:
+    """Return whether a later poll can bring a rejected row to an approval that does not name it."""
+    if source is None or not step.capabilities.offers_choice or step.capabilities.asks_once_per:
+        return False
+    earlier = _between(definition, source.step, step)
+    if earlier is None or _is_combined(earlier) or not source.is_polled:
+        return False
+    return not any(
+        inherited_keys.is_tracker(one) or one.path in source.early_marks for one in earlier
+    )
 
 
 def has_unstable_question(step: StepNode) -> bool:

@@ -3,7 +3,7 @@
 The parser reports warnings, so that drafts and tests still run. A deployment refuses them.
 """
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import Final, NamedTuple
@@ -14,6 +14,7 @@ from molecule.definition.analysis.record_safety import (
     key_advice,
     key_names,
     own_source,
+    record_risks,
     shared_keys,
 )
 from molecule.definition.process.model import ProcessDefinition, StepNode
@@ -65,7 +66,7 @@ def warn(definition: ProcessDefinition, root: YamlNode, findings: Findings) -> N
         findings.risk(_CODE, (trigger.line, trigger.column), "trigger", what, _LISTENER_HINT)
 
 
-def refusals(definition: ProcessDefinition, warnings: Iterable[Finding]) -> list[Finding]:
+def refusals(definition: ProcessDefinition, warnings: Sequence[Finding]) -> list[Finding]:
     """Return the errors with which a deployment refuses a process that has these warnings."""
     if definition.trigger.capabilities.is_called:
         return []  # Each caller reports the steps that it does not protect.
@@ -78,7 +79,18 @@ def refusals(definition: ProcessDefinition, warnings: Iterable[Finding]) -> list
         if one.code == _CODE
         or (one.code == WarningCode.SHARED_EFFECT_KEY and one.where in colliding)
     ]
-    return [*refused, *key_names.within(definition)]
+    return [*refused, *_repeated_questions(definition, warnings), *key_names.within(definition)]
+
+
+def _repeated_questions(
+    definition: ProcessDefinition, warnings: Iterable[Finding]
+) -> Iterator[Finding]:
+    code = WarningCode.BLOCKING_RECORD
+    for warning in (one for one in warnings if one.code == code):
+        step = next(one for one in definition.all_steps() if one.path == warning.where)
+        if record_risks.asks_again(definition, own_source.find(definition), step):
+            acceptance = f"if each run must ask, add `accept_warnings: [{code}]` instead"
+            yield replace(warning, hint=f"{warning.hint}; {acceptance}")
 
 
 def _repeated_by_resend(

@@ -246,3 +246,28 @@ def test_a_key_field_that_a_mapping_has_dropped_is_refused(write, setting):
 @pytest.mark.parametrize("key", ["reference ?? id", "$parent.number", "$trigger.date & id"])
 def test_a_key_that_needs_no_dropped_field_is_accepted(key):
     assert errors(files(HOURLY, [READ, MAP, POST], on_step=f"once_per: {{sent: '{key}'}}")) == ()
+
+
+ASK = "{id: review, type: approval, FIX}"
+CURSOR = READ.replace("}", ", cursor: updated_at}")
+PAY, STORE = sending("pay"), PUT.replace("FIX", "")
+
+
+@pytest.mark.parametrize("steps", [[READ, ASK, PAY], [READ, ASK, STORE], [CURSOR, ASK, STORE]])
+def test_an_approval_of_polled_rows_names_its_record(steps):
+    (error,) = errors(files(HOURLY, steps))
+    assert (error.where, "`ask_once_per: {invoice: invoice_no}`" in error.hint) == ("review", True)
+    for fix in ("ask_once_per: {invoice: id}", "accept_warnings: [blocking_record]"):
+        assert errors(files(HOURLY, steps, on_step=fix)) == ()
+
+
+@pytest.mark.parametrize(
+    "steps",
+    [
+        [ASK, READ, PAY],
+        [READ, "{id: new, type: dedup, key: id}", ASK, PAY],
+        [READ, "{id: all, type: combine}", ASK, STORE],
+    ],
+)
+def test_an_approval_that_gets_no_row_twice_needs_no_key(steps):
+    assert errors(files(HOURLY, steps)) == ()
