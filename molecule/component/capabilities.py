@@ -147,6 +147,8 @@ class Capabilities:
     """The trigger keeps its position in the cluster, and obeys `TriggerContext.first_position`."""
     delivers_rows_once: bool = False
     """The trigger moves its cursor past each row, so a row that a catch skips is dead-lettered."""
+    event_key: str = ""
+    """If each event is one state of a record, the expression that names that record."""
     polls_regularly: bool = False
     """The trigger calls `TriggerContext.wait` between its polls, so a long silence is a stall."""
     only_starts: bool = False

@@ -110,6 +110,8 @@ class ODataWatch(Capabilities, standard=True):
         if config.has("margin") and not timestamp:
             raise InvalidConfig("margin: requires timestamp")
         self._keys = keys
+        # An entity that no longer matches has no event, so nothing would replace its earlier one.
+        self.event_key = "" if condition else ' & "/" & '.join(keys)
         self._watched = encode_value([self._entity_set, options, timestamp, list(keys)]).decode()
         page_size = config.integer("page_size")
         self._types = types = urls.read_types(config)

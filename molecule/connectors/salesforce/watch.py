@@ -98,6 +98,8 @@ class SalesforceWatch(sdk.Capabilities, standard=True):
         fields += ["Id", _STAMP, *(["IsDeleted"] if self._include_deleted else [])]
         self._fields = ", ".join({name.lower(): name for name in fields}.values())
         self._where = config.optional_text("where")
+        # A record that no longer matches has no event, so nothing would replace its earlier one.
+        self.event_key = "" if self._where else "Id"
         self._from_end = config.text("from") == "end"
         self._every_s = config.duration_ms("every") / 1000
         self._lookback_ms = config.duration_ms("lookback")

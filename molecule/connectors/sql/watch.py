@@ -136,6 +136,7 @@ class SqlWatch(CoreCapabilities, standard=True):
         self.can_start_at_end = self._watermark is not None
         self.consumes_input = self._watermark is None
         self._per_batch = config.text("per") == "batch"
+        self.event_key = "$trigger.key" if self._watermark and not self._per_batch else ""
         self._rows_max = config.integer("rows_max")
         self._needs_whole_polls = False
         self._every_s = config.duration_ms("every") / 1000

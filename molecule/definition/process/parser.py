@@ -41,6 +41,7 @@ from molecule.definition.process.checks import (
     batch_obstacles,
     bookmark_checks,
     event_version_checks,
+    newer_event_checks,
     not_found_checks,
     paged_sources,
     partial_replacements,
@@ -167,6 +168,7 @@ def _with_checked_writes(definition: ProcessDefinition, findings: Findings) -> P
     source_version_checks.check(definition, findings)
     rejections.check(definition, findings)
     event_version_checks.check(definition, findings)
+    newer_event_checks.check(definition, findings)
     bookmark_checks.check(definition, findings)
     returned_file_checks.check(definition, findings)
     return definition

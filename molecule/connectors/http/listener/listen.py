@@ -190,6 +190,9 @@ class HttpListen(CoreCapabilities, standard=True):
         if body == "raw" and self._schema is not None:
             raise InvalidConfig("schema: cannot check a raw body; use `body: both`")
         self._config = config
+        if config.has("record_key"):
+            key = config.expression("record_key").source.strip()
+            self.event_key = f"$string({key})" if key.startswith("[") else key
         self.api: DeclaredApi | None = None
         is_named = self._schema is not None and bool(self._schema.name)
         if (

@@ -155,12 +155,17 @@ def sends_input(
 def _ignores_later_inputs(
     definition: ProcessDefinition, source: SourceProfile | None, step: StepNode
 ) -> bool:
-    options = definition.options
     if not is_request(step) or step.capabilities.notifies_people:
         return False
     if sends_source_rows(definition, source, step) or (source and step.path == source.mark):
         return False
-    return options.overlap != "replace" or options.concurrency_limit > 1
+    return not replaces_events(definition)
+
+
+def replaces_events(definition: ProcessDefinition) -> bool:
+    """Return whether a later input always cancels the earlier one that has its key."""
+    options = definition.options
+    return options.overlap == "replace" and options.concurrency_limit <= 1
 
 
 def wait_after_input(
@@ -168,7 +173,7 @@ def wait_after_input(
 ) -> StepNode | None:
     """Return a wait during which a later input cannot stop or correct this request.
 
-    No declaration shows whether an input can be withdrawn, so this risk has no warning.
+    Only a `record_key` shows that an input can be withdrawn, so this risk has no warning.
     """
     if not _ignores_later_inputs(definition, source, step):
         return None
@@ -199,7 +204,8 @@ def _routes_from_source(
     if not is_request(step) or step.capabilities.notifies_people or is_mark:
         return
     earlier = list(step_roles.before(definition.steps, step.path))
-    if definition.trigger.capabilities.delivers_rows_once:
+    declared = definition.trigger.capabilities
+    if declared.delivers_rows_once and not (declared.event_key and replaces_events(definition)):
         yield definition.trigger.connection, earlier
     for at, read in enumerate(earlier):
         if source and read.path == source.step and not read.capabilities.handles_files:

@@ -62,7 +62,7 @@ def lines(trigger, *steps):
             [READ, "{id: all, type: combine}", SIGNAL, keyed("$trigger.date")],
             "stale_record",
         ),
-        (TABLE, [ASK, ALLOWED, BARE], "stale_record"),
+        (TABLE.replace(", watermark: n", ""), [ASK, ALLOWED, BARE], "stale_record"),
         (TABLE, [ASK, ALLOWED, AGAIN, PAY], None),
         (HOURLY, [READ, ASK, ALLOWED, AGAIN, PAY], None),
         (HOURLY, [READ, TAKE, ASK, ALLOWED, PAY], None),

@@ -119,3 +119,23 @@ async def test_the_versions_of_two_records_under_one_key_are_not_compared(tmp_pa
         await post(1, 70, id_=2)
         await settle(shop)
         assert shop.rows() == [(1, 600), (2, 70)]
+
+
+async def test_a_watched_row_that_changes_during_its_approval_is_not_sent_as_it_was(tmp_path):
+    watch = {"type": "sql.watch", "connection": "db", "table": "bills", "key": "id"}
+    ask = {"id": "ask", "type": "approval", "ask_once_per": {"bill": "id"}, "show": {"n": "n"}}
+    async with shop_with(tmp_path, DUE) as shop:
+        node = shop.node
+        shop.sql("CREATE TABLE bills (id INTEGER PRIMARY KEY, n INTEGER, version INTEGER)")
+        shop._process["trigger"] = watch | {"watermark": "version", "margin": "0s"}
+        shop._process["options"] = REPLACE | {"concurrency": {"by": "$trigger.key"}}
+        await shop.deploy(DUE, ask, PAY)
+        node.interleave(0)
+        for rows in ("(1, 500, 1), (2, 500, 2), (3, 500, 3)", "(1, 0, 4), (2, 600, 5)"):
+            shop.sql(f"REPLACE INTO bills VALUES {rows}")
+            await node.poll()
+            await node.settle()
+        for one in (await node.read("approvals"))["items"]:
+            await node.act("decide", one["id"], choice="approve")
+        await node.settle()
+        assert (shop.rows(), node.unfinished()) == ([(2, 600), (3, 500)], [])
