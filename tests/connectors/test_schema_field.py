@@ -127,6 +127,15 @@ async def test_split_conforms_the_items_of_a_path():
     assert (outcome.values, letter.value, error) == ([{"sku": "7"}], given[0], f"[0].{REASON}")
 
 
+@pytest.mark.parametrize(("more", "totals"), [("", []), (", on_error: dead_letter", [{"n": 1}])])
+async def test_no_total_lacks_an_item_that_the_schema_rejects(more, totals):
+    split = f"{{id: rows, type: split, path: $, schema: item{more}}}"
+    steps = f"steps: [{split}, {{id: sum, type: aggregate, count: n}}]"
+    given = [{"sku": "A", "price": "1.234"}, {"sku": 7}]
+    outcome = await Load(steps, {}, given, files=FILES).outcome()
+    assert (outcome.state, outcome.values) == ("COMPLETED" if totals else "FAILED", totals)
+
+
 async def test_the_schema_of_records_is_packaged():
     to = json.dumps('$records($, "xml", null, "item")[1]')
     text = item_file("xml", 2).decode()

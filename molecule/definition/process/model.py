@@ -7,6 +7,7 @@ checks: it has no unknown fields, and all its expressions compile.
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
+from fractions import Fraction
 from typing import Any
 
 from molecule.component.capabilities import CoreCapabilities, capabilities_of
@@ -357,6 +358,12 @@ class MaxFailed:
 
     count: int = 0
     percent: float | None = None
+
+    def allowed(self, total: int) -> int:
+        """Return how many of this number of documents may fail."""
+        if self.percent is None:
+            return self.count
+        return int(total * Fraction(str(self.percent)) / 100)
 
 
 @dataclass(frozen=True, slots=True)

@@ -8,7 +8,6 @@ first checkpoint that reflects it. A checkpoint also holds the request of each i
 
 from collections.abc import Iterator
 from collections.abc import Sequence as SequenceOf
-from fractions import Fraction
 from typing import Final
 
 from molecule.component.contract import Request
@@ -380,7 +379,7 @@ def _allowed_failures(run: Run) -> int:
     total = run.failure_share.total(
         definition.steps, inputs=count_documents(run.inputs), failed=run.documents_failed
     )
-    return int(total * Fraction(str(bound.percent)) / 100)
+    return bound.allowed(total)
 
 
 def merge_result(run: Run) -> None:

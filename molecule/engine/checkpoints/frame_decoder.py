@@ -74,6 +74,7 @@ class FrameDecoder:
         sequence.unmatched_depth = tree.get("unmatched")
         sequence.left = tree.get("left", 0)
         sequence.is_incomplete = tree.get("lacks", False)
+        sequence.incomplete_steps = frozenset(tree.get("incomplete_steps", ()))
         if "unmapped" in tree:
             sequence.unmapped = {place: self.documents(part) for place, part in tree["unmapped"]}
         if "records" in tree:

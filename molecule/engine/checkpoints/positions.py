@@ -342,6 +342,8 @@ class _FrameEncoder:
             tree["left"] = sequence.left
         if sequence.is_incomplete:
             tree["lacks"] = True
+        if sequence.incomplete_steps:
+            tree["incomplete_steps"] = sorted(sequence.incomplete_steps)
         if sequence.records:
             tree["records"] = self._named(sequence.records)
         if self.has_unmapped_rows and (unmapped := mapped_documents.to_checkpoint(sequence)):

@@ -11,7 +11,12 @@ from functools import partial
 from molecule.component.data_flow import Records
 from molecule.engine.control import blocks, step_runner, streaming
 from molecule.engine.flow import empty_lists, located_rows, variable_access
-from molecule.engine.flow.completeness import input_inspection, missing_fields, undelivered_rows
+from molecule.engine.flow.completeness import (
+    input_inspection,
+    missing_fields,
+    undelivered_rows,
+    unread_records,
+)
 from molecule.engine.flow.failures import (
     body_retries,
     compensation,
@@ -90,6 +95,9 @@ def advance(run: Run, sequence: Sequence) -> None:
         return
     if node.capabilities.refusal and empty_rollbacks.has_nothing_to_undo(sequence, node):
         step_runner.bypass(run, sequence, node)
+        return
+    if failure := unread_records.check(sequence, node):
+        run.fail_step(sequence, failure)
         return
     check = missing_fields.checks_of(run.process.definition).get(node.path)
     if check is not None and (failure := missing_fields.check_input(run, sequence, check)):

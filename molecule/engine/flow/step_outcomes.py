@@ -19,7 +19,7 @@ from molecule.definition.analysis.record_safety import bad_records, record_quest
 from molecule.definition.process.model import OnError, OutputMode, StepNode, WhenEmpty
 from molecule.engine.accounting import failures as failure_accounting
 from molecule.engine.flow import located_rows, record_names
-from molecule.engine.flow.completeness import set_aside_rows, undelivered_rows
+from molecule.engine.flow.completeness import set_aside_rows, undelivered_rows, unread_records
 from molecule.engine.flow.completeness.incomplete_lists import mark_missing
 from molecule.engine.flow.failures import (
     body_retries,
@@ -317,6 +317,7 @@ def dead_letter_records(
             run.register_parent(sequence, document)
             run.count_output(node, block.count)
             set_aside_rows.on_unread(run, node)
+            unread_records.on_unread(run, sequence)
         kind = Kind.DROPPED if is_dropped else Kind.REJECTED
         failure_accounting.on_refused(run, node, parent, block, kind)
         if is_dropped:
@@ -340,6 +341,8 @@ def dead_letter_streamed(run: Run, sequence: Sequence, parts: Parts, stood_at: s
     node, code = sequence.steps[sequence.index], failed_records.BAD_RECORD
     unread = [bad.document.with_typed(bad.fields or bad.document.value) for bad in parts.bad]
     failure_accounting.on_bad_records(run, node, unread, Kind.REJECTED, code)
+    if parts.bad:
+        unread_records.on_unread(run, sequence)
     for bad in parts.bad:
         failure = Failure(ErrorClass.DATA, code, bad.reason, node.path, details=bad.details)
         run.dead_letter(bad.document, failure, stood_at=stood_at, counts=True)

@@ -93,6 +93,8 @@ class Sequence:
     """The `StepContext.unread` of the current call."""
     records: Mapping[str, DocumentList] = _NO_RECORDS
     """The input of each step that has split records (`flow/failures/split_records.py`)."""
+    incomplete_steps: frozenset[str] = frozenset()
+    """The later steps that need records which a reader has set aside (`unread_records.py`)."""
     unmapped: Mapping[str, DocumentList] = _NO_RECORDS
     """The rows that a mapping has replaced, by place (`flow/failures/mapped_documents.py`)."""
 

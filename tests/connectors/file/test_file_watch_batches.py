@@ -68,8 +68,11 @@ BAD = "{id: m, type: map, to: {n: '$number(n = \"18\" ? m : n)'}, on_error: fail
         "[{id: m, type: map, to: {line: $trigger.line}}]",
         "[{id: r, type: return, when: $number(n) % 2 = 1}, {id: m, type: map, to: {x: n}}]",
         "[{id: s, type: split, path: '[1, 2]'}, {id: m, type: map, to: {n: $parent.n}}]",
-        "[{id: g, type: aggregate, by: {k: $trigger.record % 3}, to: {l: $trigger.line}}]",
-        "[{id: c, type: combine, format: csv, size: 5}]",
+        (
+            "[{id: g, type: aggregate, by: {k: $trigger.record % 3},"
+            " to: {l: $trigger.line}, on_error: dead_letter}]"
+        ),
+        "[{id: c, type: combine, format: csv, size: 5, on_error: dead_letter}]",
         "[{id: s, type: script, code: return properties}]",
         f"[{{id: f, type: foreach, steps: [{BAD}]}}]",
         f"[{BAD}]\noptions: {{max_failed: 7%}}",

@@ -54,6 +54,20 @@ def fails_as_one(paths: Mapping[str, Sequence[StepNode]]) -> bool:
     return is_spread or any(_needs_list(one) or one.writes.ordering_key for one in body)
 
 
+def totals_among(definition: ProcessDefinition, steps: Sequence[StepNode]) -> frozenset[str]:
+    """Return the steps whose result would be wrong if the list of the first one lacked a record.
+
+    A `diff` and a replacement are left out, because they have rules of their own for such a list.
+    """
+    own_rules = {one.path for one in definition.progress.whole_lists}
+    return frozenset(
+        one.path
+        for one in _reached(list(step_roles.nested(steps)))
+        if _needs_list(one) and one.path not in own_rules
+        if one.capabilities.purpose is not Purpose.CHECK
+    )
+
+
 def _reaches(definition: ProcessDefinition) -> dict[str, FailureReach]:
     if not definition.failure_reaches:
         reaches = {one.path: _reach(definition, one) for one in step_roles.nested(definition.steps)}

@@ -11,7 +11,7 @@ from typing import Final
 from molecule.component.triggering import BAD_RECORDS, TRIGGER_PROPERTY
 from molecule.definition.analysis import failed_reads, step_roles
 from molecule.definition.process.model import OutputMode, StepNode
-from molecule.engine.flow.completeness import short_lists
+from molecule.engine.flow.completeness import short_lists, unread_records
 from molecule.engine.state.frames import BODY
 from molecule.engine.state.run_state import Run
 from molecule.expression.expression import Expression
@@ -34,6 +34,7 @@ def on_start(run: Run) -> None:
         run.held.add_missing(step.path, _UNKNOWN)
     # These dead letters belong to the trigger, so the execution does not count them.
     if definition.steps and not (run.facts.begins_at or run.facts.part_of):
+        unread_records.on_trigger(run, count)
         text = (
             f"the trigger could not read {count} of the file's records, so this execution lacks "
             "them; correct their dead letters, and repair them"

@@ -129,6 +129,7 @@ def _copy_with_only(sequence: Sequence, document: Document) -> Sequence:
         first=first,
         is_incomplete=sequence.is_incomplete or sequence.count > 1,
         records=sequence.records,
+        incomplete_steps=sequence.incomplete_steps,
         unmapped=sequence.unmapped,
     )
 

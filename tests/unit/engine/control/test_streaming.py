@@ -134,3 +134,14 @@ def test_the_timeline_has_the_error_of_a_streamed_split(on_error: str) -> None:
     (note,) = execution.kept.notes
     assert (note.documents_in, note.documents_out) == (1, 0)
     assert "invalid CSV header" in note.error
+
+
+def test_no_total_lacks_a_bad_record_of_a_stored_file() -> None:
+    steps = """
+steps:
+  - {id: rows, type: split, format: csv}
+  - {id: sum, type: aggregate, count: n}
+  - {id: put, type: target.put}
+"""
+    execution = stored(steps, "a,b\n1,2\n3\n")
+    assert (execution.run().failure.code, execution.target.keys()) == ("incomplete", [])

@@ -4,7 +4,9 @@ from functools import partial
 
 import pytest
 
+from molecule.component.triggering import BAD_RECORDS
 from molecule.model.codec import payload
+from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from tests.fakes.batched_execution import BatchedExecution
 from tests.fakes.executions import Execution, a_process, at_points, documents
@@ -210,3 +212,29 @@ def test_progress_moves_past_the_delivered_records_of_a_failed_run(tracker):
     second = KeyedExecution(replica, "e2", process, given)
     second.run()
     assert second.target.received == []
+
+
+TOTAL = "{id: sum, type: aggregate, count: n}, {id: mark, type: target.put, body: n}"
+GAPS = "on_error: dead_letter"
+
+
+@pytest.mark.parametrize(
+    ("steps", "options", "marked"),
+    [
+        (TOTAL, "{}", []),
+        (f"{{id: by, type: decision, if: n >= 0, then: [{TOTAL}]}}", "{}", []),
+        ("{id: all, type: combine, format: csv}, {id: mark, type: target.put}", "{}", []),
+        (TOTAL, "{max_failed: 1}", []),
+        (TOTAL, "{max_failed: 2}", [3]),
+        (TOTAL.replace("count: n", f"count: n, {GAPS}"), "{}", [3]),
+        (f"{{id: each, type: foreach, steps: [{TOTAL}]}}", "{}", [1, 1, 1]),
+    ],
+)
+def test_no_total_lacks_the_unreadable_rows_of_a_watched_file(steps, options, marked):
+    process = a_process(f"options: {options}\nsteps: [{SAVE}, {steps}]")
+    facts = {"trigger": {BAD_RECORDS: 2}}
+    rows = [Document(str(n), {"n": n}, properties={} if n else facts) for n in range(3)]
+    execution = Execution(process, tuple(rows))
+    finish = execution.run()
+    assert (len(received(execution, "save")), received(execution, "mark")) == (3, marked)
+    assert (finish.failure and finish.failure.code) == (None if marked else "incomplete")

@@ -220,3 +220,18 @@ async def test_a_stored_row_without_a_column_of_the_corrected_query_clears_nothi
     await billing.deploy(CURSOR.replace("id, price", "id, paid"), priced("paid + 1"), store)
     await billing.repair()
     assert (billing.rows("prices")[0], await billing.open_failures() > 0) == ((1, 7), True)
+
+
+async def test_a_total_waits_for_the_correction_of_its_file(billing):
+    total = "{id: sum, type: aggregate, by: {id: id}, sum: {price: price}}"
+    await billing.deploy(total, PAY_ONCE, trigger=WATCH)
+    for price, paid in (("1O", []), ("10", [(1, 20), (2, 3)])):
+        (billing.folder / "a.csv").write_text(f"id,price\n1,10\n1,{price}\n2,3\n")
+        await billing.node.poll()
+        await billing.node.settle()
+        await billing.node.poll()
+        assert prices_paid(billing) == paid
+    assert [one.parent.name for one in sorted(billing.folder.glob("*/a*.csv"))] == [
+        "completed",
+        "failed",
+    ]
