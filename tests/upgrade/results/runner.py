@@ -10,6 +10,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
+from molecule.migrations import process_files
 from tests.upgrade import releases
 from tests.upgrade.results.targets import Servers, Targets
 from tests.upgrade.results.workloads import Job, Outcome, Workload
@@ -92,7 +93,11 @@ async def _apply(api: Api, targets: Targets, workload: Workload, environment: st
         "values": workload.values,
     }
     body = {"files": workload.files | {f"environments/{environment}.yaml": json.dumps(settings)}}
-    applied = await asyncio.to_thread(api.send, "POST", f"apply?environment={environment}", body)
+    path = f"apply?environment={environment}"
+    applied = await asyncio.to_thread(api.send, "POST", path, body)
+    if "unknown warning code" in applied.text:  # The changelog's step is `process upgrade`.
+        upgraded = {"files": process_files.migrate_all(body["files"])}
+        applied = await asyncio.to_thread(api.send, "POST", path, upgraded)
     return "" if applied.is_success else applied.text
 
 
