@@ -19,6 +19,8 @@ _TOP_LEVEL_LIST: Final = re.compile(r"^accept_warnings: \[", re.MULTILINE)
 
 def after(refusal: str, files: Mapping[str, str]) -> dict[str, str] | None:
     """Return the files with the line that an error message asks for, if it does."""
+    # The API's message has no codes, and the advice for a listener does not name one.
+    refusal = refusal.replace("add `dedup: none`", "[missing_once_per]")
     refused = {path: code for path, code in _REFUSED.findall(refusal) if path in files}
     changed = {path: _accepting(files[path], code) for path, code in refused.items()}
     return {**files, **changed} if changed else None
