@@ -33,6 +33,8 @@ class Question(Pause):
     """The question in the author's words. Notifications contain it."""
     notify_values: tuple[str, ...] = ()
     """The names in `show` whose values notifications may contain."""
+    sent: str = ""
+    """With `record`, the digest of the values that later steps send, which the engine adds."""
 
 
 @dataclass(frozen=True, slots=True)

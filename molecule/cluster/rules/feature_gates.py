@@ -23,6 +23,7 @@ from molecule.wire.v1 import commands_pb2 as wire
 
 FIELDS: Final[dict[str, int]] = {
     **replay_table.FIELDS,
+    "Awaited.sent": 13,
     "ClaimWrites.lands_within_ms_max": 13,
     "ImportRecords.reconciled": 13,
     "RecordKey.equal_request": 13,

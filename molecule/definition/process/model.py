@@ -22,6 +22,7 @@ from molecule.component.spec import Spec
 from molecule.component.writes import UNDECLARED, Writes
 from molecule.definition.process.field_checks import FieldChecks
 from molecule.expression.expression import Expression, Expressions
+from molecule.expression.field_paths import FieldPath
 from molecule.formats.schema_field import record_schema_of
 from molecule.formats.schemas.json_schema import Schema
 from molecule.model.alerting.deadline import Deadline
@@ -520,6 +521,16 @@ class RereadPlan:
 
 
 @dataclass(frozen=True, slots=True)
+class ApprovedFields:
+    """The data that a stored decision covers; see `approved_fields.py`."""
+
+    sent: tuple[FieldPath, ...]
+    """The fields of the approval's input that later steps send. The empty path is all of it."""
+    varying: frozenset[str]
+    """The top-level fields that differ in each run, and so do not count."""
+
+
+@dataclass(frozen=True, slots=True)
 class RowCheck:
     """A read that is repeated before its rows are sent late; see `row_checks.py`."""
 
@@ -793,6 +804,9 @@ class ProcessDefinition:
     """The warning of each replacement for a run in which an empty list leaves its old rows."""
     row_shape: RowShape | None = field(default=None, kw_only=True)
     row_checks: Mapping[str, RowCheck] = field(default_factory=dict, kw_only=True, compare=False)
+    approved_fields: Mapping[str, ApprovedFields] = field(
+        default_factory=dict, kw_only=True, compare=False
+    )
     has_undo: bool = field(init=False, compare=False, repr=False)
     """Whether any step has a compensation. Every checkpoint asks."""
     sync_step: StepNode | None = field(init=False, compare=False, repr=False)

@@ -25,6 +25,7 @@ from molecule.definition.analysis import (
     row_reports,
 )
 from molecule.definition.analysis.record_safety import (
+    approved_fields,
     ordered_reads,
     rejections,
     row_checks,
@@ -258,6 +259,7 @@ class _ProcessParser:
             batching = message_batches.plan(definition, is_automatic=self.auto_batches)
             definition = replace(definition, batching=batching)
         definition = replace(definition, row_checks=row_checks.plan(definition))
+        definition = replace(definition, approved_fields=approved_fields.plan(definition))
         return replace(definition, write_order=write_order.plan(definition))
 
     def _admit(

@@ -29,7 +29,7 @@ def encode(question: Question) -> dict[str, Any]:
     """Encode an approval question as JSON data for a checkpoint."""
     fields = asdict(question)
     stored = {name: fields[name] for name in ("choices", "show", "on_timeout")}
-    optional = ("notify", "approvers", "excluded", "record", "text", "notify_values")
+    optional = ("notify", "approvers", "excluded", "record", "text", "notify_values", "sent")
     return stored | {name: fields[name] for name in optional if fields[name]}
 
 
@@ -45,6 +45,7 @@ def restore(tree: Mapping[str, Any]) -> Question:
         record=tree.get("record", ""),
         text=tree.get("text", ""),
         notify_values=tuple(tree.get("notify_values", ())),
+        sent=tree.get("sent", ""),
     )
 
 

@@ -7,6 +7,7 @@ attempt asks for the same approval. With `ask_once_per`, the record takes the pl
 """
 
 import hashlib
+from dataclasses import replace
 from typing import Any, Final
 
 from molecule.component.approval_pause import Question
@@ -15,6 +16,7 @@ from molecule.data.record_journal.journal import Kind
 from molecule.definition.analysis.record_safety import rejections
 from molecule.engine.accounting import entries
 from molecule.engine.flow import step_contexts, step_outcomes
+from molecule.engine.operations import source_checks
 from molecule.engine.protocol.events import StoredSignal
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import Awaited
@@ -22,8 +24,10 @@ from molecule.engine.state.frames import Effects, Paused, Running
 from molecule.engine.state.pending_document import Pending
 from molecule.engine.state.run_state import Run
 from molecule.model import instants
+from molecule.model.codec import payload
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
+from molecule.model.encoding.key_sets import digest
 from molecule.model.naming import approval_ids
 from molecule.model.records.record_keys import Ending, RecordOutcome, stored_decision
 
@@ -51,8 +55,21 @@ def check_size(run: Run, frame: Running, question: Question) -> Failure | None:
 def decision_signal(run: Run, frame: Running | Effects, document: Document) -> Awaited:
     """Return the signal that delivers the decision for this document."""
     key = step_contexts.effect_key(run, frame.sequence, frame.node, document)
-    digest = hashlib.sha256(str(key).encode()).hexdigest()
-    return Awaited(approval_ids.signal_for_step(frame.node.path), digest[:_DIGITS])
+    hashed = hashlib.sha256(str(key).encode()).hexdigest()
+    return Awaited(approval_ids.signal_for_step(frame.node.path), hashed[:_DIGITS])
+
+
+def with_sent_values(run: Run, step: str, question: Question, document: Document) -> Question:
+    """Add the digest of the document's values that a stored decision must have covered."""
+    fields = run.process.definition.approved_fields.get(step)
+    if fields is None or not fields.sent:
+        return question
+    value = document.value
+    if fields.varying and isinstance(value, dict):
+        value = {name: one for name, one in value.items() if name not in fields.varying}
+    values = payload.encode_value([source_checks.value_at(value, path) for path in fields.sent])
+    names = repr((fields.sent, sorted(fields.varying))).encode()
+    return replace(question, sent=approval_ids.sent_digest(digest(names), digest(values)))
 
 
 def take_decision(run: Run, pending: Pending) -> StoredSignal | None:

@@ -190,11 +190,12 @@ def _start_read(run: Run, check: RowCheck, source: SourceRows) -> Effects:
 
 def _as_writes(run: Run, fields: list[FieldPath], rows: DocumentList) -> Iterator[PlannedWrite]:
     for row in run.lists.documents(rows):
-        content = payload.encode_value([_value_at(row.value, path) for path in fields])
+        content = payload.encode_value([value_at(row.value, path) for path in fields])
         yield PlannedWrite("row", row.id, hashlib.sha256(content).hexdigest(), "")
 
 
-def _value_at(value: object, path: FieldPath) -> object:
+def value_at(value: object, path: FieldPath) -> object:
+    """Return the field at a path, or the list that holds it."""
     for name in path:
         if not isinstance(value, dict):
             break

@@ -254,6 +254,7 @@ def _pending(run: Run, frame: Running, document: Document, pause: Pause) -> Pend
     awaits = Awaited(pause.signal, pause.correlation) if pause.signal else None
     question = pause if isinstance(pause, Question) else None
     if question is not None and question.record:
+        question = approvals.with_sent_values(run, frame.node.path, question, document)
         awaits = Awaited(approval_ids.signal_for_step(frame.node.path), question.record)
     elif question is not None:
         awaits = approvals.decision_signal(run, frame, document)

@@ -36,6 +36,8 @@ class Awaited:
     correlation: str = ""
     notify: str = field(default="", compare=False)
     """For an approval, the notification route that announces it."""
+    sent: str = field(default="", compare=False)
+    """For an approval with `ask_once_per`, the result of `approval_ids.sent_digest`."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -24,6 +24,8 @@ class Pending:
 
     @property
     def announced(self) -> Awaited:
-        """The awaited signal, with the notification route if it is an approval."""
+        """The awaited signal, with the route and the sent values of an approval."""
         awaited = self.awaited or Awaited("")
-        return replace(awaited, notify=self.question.notify) if self.question else awaited
+        if self.question is None:
+            return awaited
+        return replace(awaited, notify=self.question.notify, sent=self.question.sent)

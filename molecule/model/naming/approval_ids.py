@@ -33,6 +33,16 @@ def record_correlation(digest: bytes) -> str:
     return _RECORD_PREFIX + digest.hex()
 
 
+def sent_digest(fields: bytes, values: bytes) -> str:
+    """Join the digests of the names and of the values of the fields that a decision covers."""
+    return f"{fields[:4].hex()}:{values[:8].hex()}"
+
+
+def sends_other_values(decided: str, asked: str) -> bool:
+    """Compare two results of `sent_digest`. Those of different fields show no change."""
+    return decided != asked and decided.partition(":")[0] == asked.partition(":")[0]
+
+
 def is_about_record(signal: str, correlation: str) -> bool:
     """Return whether a wait is for an approval with `ask_once_per`."""
     return signal.startswith(_PREFIX) and correlation.startswith(_RECORD_PREFIX)

@@ -3709,20 +3709,24 @@ class Awaited(_message.Message):
     NAME_FIELD_NUMBER: _builtins.int
     CORRELATION_FIELD_NUMBER: _builtins.int
     NOTIFY_FIELD_NUMBER: _builtins.int
+    SENT_FIELD_NUMBER: _builtins.int
     name: _builtins.str
     correlation: _builtins.str
     notify: _builtins.str
     """For an approval: the notification route; empty: no notification."""
+    sent: _builtins.str
+    """With ask_once_per: the digest of the values that later steps send."""
     def __init__(
         self,
         *,
         name: _builtins.str = ...,
         correlation: _builtins.str = ...,
         notify: _builtins.str = ...,
+        sent: _builtins.str = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["correlation", b"correlation", "name", b"name", "notify", b"notify"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["correlation", b"correlation", "name", b"name", "notify", b"notify", "sent", b"sent"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

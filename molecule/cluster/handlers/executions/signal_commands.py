@@ -183,7 +183,7 @@ def ask_questions(
         elif _has_unread_answer(execution, awaited):
             standing = Standing.DECIDED
         else:
-            standing, value = once_per_question.ask(state, execution, awaited)
+            standing, value = once_per_question.ask(state, execution, awaited, one.sent)
             _replace_answer(state, execution, awaited, value, changes)
         if standing is Standing.HELD:
             waits.follows_other = True

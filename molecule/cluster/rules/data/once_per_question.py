@@ -16,12 +16,13 @@ from molecule.cluster.rules.scheduling import run_queues
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.execution import AwaitedSignal, Execution
 from molecule.model.codec import payload
-from molecule.model.naming import approval_ids
+from molecule.model.naming import approval_ids, part_ids
 from molecule.model.naming.ids import ExecutionId
 from molecule.model.records.record_keys import DEFAULT_KEEP_MS, NOT_KEPT, stored_decision
 from molecule.model.runtime.execution_states import PARKED
 from molecule.model.runtime.versions import version_traits
 from molecule.wire.v1 import commands_pb2 as wire
+from molecule.wire.v1.state_pb2 import RecordEffect
 
 
 class Standing(Enum):
@@ -38,13 +39,15 @@ class Standing(Enum):
 
 
 def ask(
-    state: ClusterState, execution: Execution, awaited: AwaitedSignal
+    state: ClusterState, execution: Execution, awaited: AwaitedSignal, sent: str
 ) -> tuple[Standing, dict[str, Any] | None]:
     """Hold a free question. Return its standing, and the signal's value if that ends the wait."""
     record = _find(state, execution, awaited.correlation)
     row = record.row
     if row.last.result not in (b"", NOT_KEPT):
-        return Standing.DECIDED, payload.decode_entry(row.last.result)["value"][0]
+        decision = payload.decode_entry(row.last.result)["value"][0]
+        if decision["choice"] == "reject" or _covers(row.last, execution, sent):
+            return Standing.DECIDED, decision
     if row.held.execution == execution.id:
         return Standing.OWN, None
     traits = run_queues.version_of(state, execution).traits
@@ -52,9 +55,8 @@ def ask(
     # A parked execution takes no decision, and its doubt must not hold up this record.
     if holder is None or holder.state in PARKED:
         row.Clear()
-        record.hold(
-            execution, wire.RecordKey(keep_ms=_keep_ms(traits, awaited)), awaited.correlation
-        )
+        key = wire.RecordKey(keep_ms=_keep_ms(traits, awaited), request=sent.encode())
+        record.hold(execution, key, awaited.correlation)
         # No command frees the question of an execution that is cancelled.
         record.save(held_for_ms=DEFAULT_KEEP_MS)
         return Standing.NEW, None
@@ -79,6 +81,13 @@ def on_decided(
         record.finish(stored_decision(choice, by, comment, state.time_ms))
         record.row.last.process = execution.process
         record.save()
+
+
+def _covers(decided: RecordEffect, execution: Execution, sent: str) -> bool:
+    """Return whether the record sends the values that it had when its question was asked."""
+    # The rows of one record differ, and share the decision of the run that has read them.
+    runs = {part_ids.parent_of(one) or one for one in (decided.execution, execution.id)}
+    return len(runs) == 1 or not approval_ids.sends_other_values(decided.request.decode(), sent)
 
 
 def _keep_ms(traits: Iterable[str], awaited: AwaitedSignal) -> int:

@@ -105,6 +105,59 @@ async def test_a_corrected_invoice_needs_its_own_decision(shop):
     assert shop.sent(field="n")[-1] == 9000
 
 
+async def start_with_accounts(shop, *steps):
+    shop.sql("ALTER TABLE invoices ADD COLUMN account text DEFAULT 'old'")
+    shop.sql("ALTER TABLE invoices ADD COLUMN note text")
+    await start(shop, *steps, large=[2])
+
+
+def pay_account(more=""):
+    return post(more=f"{KEY}, body: {{id: '${{id}}', account: '${{account}}'}}, {more}")
+
+
+@pytest.mark.parametrize("is_read_meanwhile", [False, True])
+@pytest.mark.parametrize("pay", [pay_account(), post(more=KEY)], ids=["body", "document"])
+async def test_a_decision_does_not_cover_a_sent_field_that_changed(shop, pay, is_read_meanwhile):
+    await start_with_accounts(shop, review(), pay, MARK)
+    shop.sql("UPDATE invoices SET account = 'new' WHERE id = 2")
+    if is_read_meanwhile:
+        await run(shop)
+    await decide(shop, 2, "approve")
+    await run(shop)
+    assert (2 in shop.sent(), await asked(shop)) == (False, [2])
+    await decide(shop, 2, "approve")
+    assert (shop.sent()[-1], shop.sent(field="account")[-1]) == (2, "new")
+
+
+async def test_an_input_that_waits_for_another_ones_decision_is_asked_about_itself(shop):
+    await shop.apply(review(), pay_account("on_error: dead_letter"))
+    for account in ("old", "new"):
+        await shop.node.submit({"id": 2, "n": 5000, "account": account})
+        await play(shop)
+    shop.refused = {("pay", 2)}
+    await decide(shop, 2, "approve")
+    assert (await shop.dead_letters(), await asked(shop)) == (["http_422"], [2])
+
+
+async def test_a_rejection_outlasts_a_change_of_a_field_that_is_not_shown(shop):
+    await start_with_accounts(shop, review(), pay_account(), MARK)
+    await decide(shop, 2, "reject")
+    shop.sql("UPDATE invoices SET account = 'new' WHERE id = 2")
+    await run(shop)
+    assert (2 in shop.sent(), await asked(shop)) == (False, [])
+
+
+async def test_an_approval_outlasts_a_time_stamp_and_a_field_that_is_not_sent(shop):
+    stamp = "{id: stamp, type: map, to: {id: id, n: n, account: account, run: $execution.id}}"
+    await start_with_accounts(shop, stamp, review(), post(more=KEY), MARK)
+    shop.refused = {("pay", 2)}
+    await decide(shop, 2, "approve")
+    shop.refused = set()
+    shop.sql("UPDATE invoices SET note = 'called' WHERE id = 2")
+    await run(shop)
+    assert (sorted(shop.sent()), await asked(shop)) == ([1, 2, 3, 4, 5], [])
+
+
 async def test_an_approval_outlasts_a_failed_payment(shop):
     await start(shop, BODY, large=[2])
     shop.refused = {("pay", 2)}
