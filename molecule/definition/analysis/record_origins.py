@@ -4,16 +4,17 @@ from collections.abc import Sequence
 from typing import Final
 
 from molecule.component.mappings.named_fields import InputOrigin, Origin
+from molecule.definition.analysis.record_safety import replaced_items
 from molecule.definition.process.model import OutputMode, StepNode, TriggerNode
 
 _VARIABLES: Final = ("$parent", "$properties", "$trigger", "$variables")
 
 
 def connect(trigger: TriggerNode, steps: Sequence[StepNode]) -> None:
-    """Set the `origin` of each step's `named_fields`."""
+    """Set the `origin` of each step's `named_fields`, and the checks of each split list."""
     origin = _of_trigger(trigger)
     variables = dict.fromkeys(_VARIABLES, origin) if origin is Origin.SENT else {}
-    _follow(steps, InputOrigin(origin, variables))
+    _follow(steps, InputOrigin(origin, variables), steps)
 
 
 def _of_trigger(trigger: TriggerNode) -> Origin:
@@ -25,20 +26,21 @@ def _of_trigger(trigger: TriggerNode) -> Origin:
     return Origin.SUBMITTED if declared.only_starts else Origin.SENT
 
 
-def _follow(steps: Sequence[StepNode], origin: InputOrigin) -> InputOrigin:
-    """Return the origin of the documents that leave these steps."""
+def _follow(steps: Sequence[StepNode], origin: InputOrigin, top: Sequence[StepNode]) -> InputOrigin:
+    """Return the origin of the documents that leave these steps, which are part of `top`."""
     for step in steps:
         if (named := step.capabilities.named_fields) is not None:
             named.origin = origin
-        _follow(step.members, origin)
-        _follow(step.undo, origin)
-        origin = _after(step, origin)
+        replaced_items.connect(top, step, origin)
+        _follow(step.members, origin, step.members)
+        _follow(step.undo, origin, step.undo)
+        origin = _after(step, origin, top)
     return origin
 
 
-def _after(step: StepNode, origin: InputOrigin) -> InputOrigin:
+def _after(step: StepNode, origin: InputOrigin, top: Sequence[StepNode]) -> InputOrigin:
     declared, output = step.capabilities, step.output
-    ends = {name: _follow(path, origin) for name, path in step.paths.items()}
+    ends = {name: _follow(path, origin, top) for name, path in step.paths.items()}
     results = [end for name, end in ends.items() if name != "finally" and "catch" not in name]
     if declared.leases_items or declared.awaits_signal:
         results = [_replaced(origin, Origin.SENT)]

@@ -17,6 +17,7 @@ from molecule.component.config import Config
 from molecule.component.contract import Request
 from molecule.component.data_flow import DataFlow, Extent, declared_by, implied_by
 from molecule.component.listener_protocols import ListenerApi, ListenerSettings
+from molecule.component.mappings.sent_lists import SentList
 from molecule.component.purposes import Purpose
 from molecule.component.spec import Spec
 from molecule.component.writes import UNDECLARED, Writes
@@ -796,6 +797,10 @@ class ProcessDefinition:
         default_factory=dict, init=False, compare=False, repr=False
     )
     """By step path. The first execution that needs them fills them in, so builds do not pay."""
+    list_checks: Mapping[str, Sequence[SentList]] = field(
+        default_factory=dict, kw_only=True, compare=False, repr=False
+    )
+    """The checks that precede a step; see `record_safety/replaced_items.py`."""
     restarts: Restarts = field(default_factory=Restarts, init=False, compare=False, repr=False)
     batching: BatchingPlan = field(default=BatchingPlan(), kw_only=True)
     write_order: WriteOrder = field(default_factory=WriteOrder, kw_only=True, compare=False)

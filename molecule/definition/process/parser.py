@@ -28,6 +28,7 @@ from molecule.definition.analysis.record_safety import (
     approved_fields,
     ordered_reads,
     rejections,
+    replaced_items,
     row_checks,
     write_order,
 )
@@ -248,6 +249,7 @@ class _ProcessParser:
             row_shape=shape,
             rereads=rereads.plan(steps),
             flow=record_flow.plan(steps, trigger),
+            list_checks=replaced_items.checks_by_step(steps),
             progress=progress_plan.plan(steps, trigger),
             state=variables.read(
                 self.root, self.steps, options=options, trigger=trigger, steps=steps

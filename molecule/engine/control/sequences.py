@@ -14,6 +14,7 @@ from molecule.engine.flow import empty_lists, located_rows, variable_access
 from molecule.engine.flow.completeness import (
     input_inspection,
     missing_fields,
+    omitted_lists,
     undelivered_rows,
     unread_records,
 )
@@ -95,6 +96,9 @@ def advance(run: Run, sequence: Sequence) -> None:
         return
     if node.capabilities.refusal and empty_rollbacks.has_nothing_to_undo(sequence, node):
         step_runner.bypass(run, sequence, node)
+        return
+    lists = run.process.definition.list_checks.get(node.path)
+    if lists and omitted_lists.holds_back_step(run, sequence, lists):
         return
     if failure := unread_records.check(sequence, node):
         run.fail_step(sequence, failure)

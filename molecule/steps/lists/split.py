@@ -11,6 +11,7 @@ from molecule.component.config import Config
 from molecule.component.contract import Emit, FailedRecord, StepContext
 from molecule.component.data_flow import DataFlow, Extent, Records
 from molecule.component.failed_records import BAD_RECORD
+from molecule.component.mappings.sent_lists import SplitList
 from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
@@ -132,6 +133,7 @@ class Split(CoreCapabilities, standard=True):
 
     def __init__(self, config: Config) -> None:
         self._path = config.optional_expression("path")
+        self.split_list = SplitList(self._path) if self._path else None
         self._format = config.optional_text("format")
         self._charset = config.text("charset")
         self._compression = config.text("compression")
@@ -207,6 +209,8 @@ class Split(CoreCapabilities, standard=True):
         if self._path is None:
             return iter(())
         value, declared = self._path.typed(document, context.names)
+        if value is None and self.split_list and self.split_list.replaces_items:
+            return iter(())
         items = _typed_items(value, declared)
         if value is None:
             context.log(_NULL_WARNING)

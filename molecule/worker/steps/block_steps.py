@@ -8,6 +8,7 @@ Invariant: the first failure of any document ends the run.
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import replace
+from functools import partial
 from typing import Any, Final
 
 from molecule.component.batches.contract import NO_BATCHES
@@ -15,6 +16,7 @@ from molecule.component.contract import Reply, StepContext
 from molecule.data.lists.document_lists import lineage
 from molecule.data.rows.row_batches import Rows
 from molecule.definition.analysis import discarded_results
+from molecule.definition.analysis.record_safety import replaced_items
 from molecule.definition.process.model import OutputMode, StepNode
 from molecule.definition.syntax.warning_codes import WarningCode
 from molecule.engine.flow import routing, selection, step_outcomes
@@ -68,6 +70,7 @@ class BlockRun:
     ) -> None:
         self._item, self._block, self._send, self._batches = item, block, send, batches
         self._latest = list(documents)
+        self._list_checks = replaced_items.checks_by_step(item.step.members)
         self._indexes = {one.id: at for at, one in enumerate(documents)}
         self._names = list(map(block.names_of, documents))
         self._below: dict[str, Names] = {}
@@ -99,6 +102,9 @@ class BlockRun:
             chosen, bypassing = documents, list[Document]()
             if step.when is not None:
                 chosen, bypassing = await asyncio.to_thread(self._select, step, documents)
+            for check in self._list_checks.get(step.path, ()):
+                for one in chosen:
+                    self._checked(step, one, partial(check.require, names_of=self._names_of))
             documents = await self._step(step, chosen) if chosen else []
             if bypassing or step.paths:
                 documents = sorted(documents + bypassing, key=self._position)
