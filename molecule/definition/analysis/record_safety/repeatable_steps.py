@@ -158,7 +158,7 @@ def _can_leave_out(write: StepNode) -> bool:
 def _can_repeat(step: StepNode, overwritten: set[str], later_writes: Sequence[str]) -> bool:
     if step.effect is not Effect.PURE or step.spec.waits or step_roles.saves_progress(step):
         return False
-    if step.spec.per == "list" and not (step.spec.divisible and _checks_each(step)):
+    if step.spec.per == "list" and not _judges_each(step):
         return False
     expressions = state_usage.expressions_in(step.config)
     if later_writes and any(_UNSTABLE.search(one.source) for one in expressions):
@@ -166,8 +166,11 @@ def _can_repeat(step: StepNode, overwritten: set[str], later_writes: Sequence[st
     return not _overlap(_uses(step), overwritten)
 
 
-def _checks_each(step: StepNode) -> bool:
-    return "together" in step.config and not step.config.has("together")
+def _judges_each(step: StepNode) -> bool:
+    """Return whether a list step passes a single document as it would among the others."""
+    if "together" in step.config and step.config.has("together"):
+        return False
+    return step.spec.keeps and (step.spec.by_row or step.spec.divisible)
 
 
 def _sets(step: StepNode) -> set[str]:
