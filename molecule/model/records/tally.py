@@ -96,3 +96,13 @@ def counted_writes(tallies: Iterable[bytes]) -> Counter[str]:
             raw = Counter[str](counts)
             counted[facts[0]] += raw["accepted"] + raw["skipped"] - raw[REWRITTEN]
     return +counted
+
+
+def has_left_out_all(packed: bytes) -> bool:
+    """Return whether documents have bypassed a write or been filtered out, and none was written."""
+    steps = orjson.loads(unpack(packed))[1:] if packed else ()
+    writes = [counts for facts, counts in steps if StepFacts(*facts).role == Role.TARGET]
+    if any(counts.get("done") or counts.get(SYNCED) for counts in writes):
+        return False
+    is_filtered = any(counts.get("removed") for _, counts in steps)
+    return is_filtered or any(counts.get("bypassed") for counts in writes)

@@ -52,6 +52,6 @@ class RepairResult(StrEnum):
     ERROR_CAUGHT = "error_caught"
     """Its execution has completed, but a `catch` or an `on_error` has handled an error."""
     CLOSED = "closed"
-    """It has started nothing, because it owes nothing or another execution has its records."""
+    """It owes nothing, another execution has its records, or its own has left them all out."""
     RUNNING = "running"
     WAITING = "waiting"

@@ -151,6 +151,7 @@ class QueryRouter:
             OperatorControlQueries(
                 record_name=self.record_names.of_item,
                 execution=self.executions.get,
+                has_left_out_all=balances.has_left_out_all,
                 state=state,
                 locator=self.locator,
                 processes=deployments.with_trigger,

@@ -53,6 +53,7 @@ class OperatorControlQueries:
         processes: Read,
         record_name: Callable[[str], Awaitable[str]],
         execution: Callable[[str, Mapping[str, str]], Awaitable[View]],
+        has_left_out_all: Callable[[str], Awaitable[bool]],
         page_size_max: int,
     ) -> None:
         self._state = state
@@ -60,6 +61,7 @@ class OperatorControlQueries:
         self._processes = processes
         self._record_name = record_name
         self._execution = execution
+        self._has_left_out_all = has_left_out_all
         self._page_size_max = page_size_max
 
     @handles_read(LIST_TRIGGERS)
@@ -141,7 +143,9 @@ class OperatorControlQueries:
             return None
         if view["state"] != ExecutionState.COMPLETED or view["dead_letters"]:
             return RepairResult.FAILED_AGAIN
-        return RepairResult.ERROR_CAUGHT if view.get("caught_errors") else RepairResult.ARRIVED
+        if view.get("caught_errors"):
+            return RepairResult.ERROR_CAUGHT
+        return RepairResult.CLOSED if await self._has_left_out_all(name) else RepairResult.ARRIVED
 
     @handles_read(LIST_CHANGES)
     async def _changes(self, _name: str, query: Mapping[str, str]) -> View:

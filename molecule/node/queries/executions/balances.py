@@ -53,6 +53,12 @@ class BalanceQueries:
         balance = _view(view["environment"], view["process"], lines)
         return {"execution": name, "state": str(state), **balance}
 
+    async def has_left_out_all(self, name: str) -> bool:
+        """Return whether a finished execution has left out its records instead of writing any."""
+        ended = await self._store.history_one(name)
+        packed = b64decode(orjson.loads(ended.body).get(tally.FIELD, "")) if ended else b""
+        return tally.has_left_out_all(packed)
+
     @handles_read(LIST_BALANCES)
     async def _balances(self, _name: str, query: Mapping[str, str]) -> View:
         today = max(self._now_ms(), self._state().time_ms) // DAY_MS

@@ -135,6 +135,14 @@ WATCH |= {"layout": {"kinds": {"id": "integer", "price": "integer"}}}
 AFTER_MAPPING = {
     "request": [SEND_PRICE],
     "dead letter": [with_(SEND_PRICE, SET_ASIDE)],
+    "steps in between": [
+        "{id: due, type: filter, if: id > 0}",
+        "{id: order, type: sort, by: id}",
+        "{id: check, type: validate, fields: {id: {type: integer}}}",
+        "{id: note, type: set, set: {number: id}}",
+        "{id: show, type: log, message: sending}",
+        SEND_PRICE,
+    ],
     "write in between": [BOOK, SEND_PRICE],
     "loop": [f"{{id: each, type: foreach, steps: [{BOOK}, {SEND_PRICE}]}}"],
     "decision": [f"{{id: by, type: decision, if: id > 0, then: [{SEND_PRICE}]}}"],
@@ -235,3 +243,22 @@ async def test_a_total_waits_for_the_correction_of_its_file(billing):
         "completed",
         "failed",
     ]
+
+
+async def test_a_record_that_the_repair_leaves_out_is_closed(billing):
+    await billing.deploy(CURSOR, PAY_ONCE)
+    await billing.run(refused=[1, 2, 3])
+    billing.sql("UPDATE invoices SET price = 1 WHERE id = 1")
+    billing.sql("DELETE FROM invoices WHERE id = 2")
+    items = await billing.node.bulk("repair", rows="current")
+    assert [one["result"] for one in items if "." in one["item"]] == ["closed", "closed", "arrived"]
+    assert billing.paid == [3, 4]
+
+
+async def test_a_row_that_the_correction_filters_out_is_closed(billing):
+    await billing.deploy(CURSOR, DOUBLED, PAY_ONCE)
+    await billing.run(refused=[1, 2])
+    await billing.deploy(CURSOR, "{id: due, type: filter, if: id != 1}", DOUBLED, PAY_ONCE)
+    items = await billing.node.bulk("repair")
+    assert [one["result"] for one in items if "." in one["item"]] == ["closed", "arrived"]
+    assert billing.paid == [2, 3, 4]
