@@ -76,8 +76,13 @@ def upgraded(files):
     removed = "|".join(removed_settings.FIELDS.keys() - {"types"}) + "|types(?=: values)"
     line = re.compile(rf"(, |\n +)(({removed}): \w+|shape: auto|ambiguous_dates: warn)")
     files = files | {path: line.sub("", text) for path, text in texts.items()}
+    return with_advised_lines(files)
+
+
+def with_advised_lines(files):
     read = package.read({path: text.encode() for path, text in files.items()}, REGISTRY)
-    return accepted_repeats.after("\n".join(map(str, read.refusals())), files) or files
+    changed = accepted_repeats.after("\n".join(map(str, (*read.findings, *read.refusals()))), files)
+    return with_advised_lines(changed) if changed else files
 
 
 def test_the_sample_repository_is_valid() -> None:

@@ -361,7 +361,7 @@ class MaxFailed:
     count: int = 0
     percent: float | None = None
 
-    def allowed(self, total: int) -> int:
+    def allowed(self, total: int | Fraction) -> int:
         """Return how many of this number of documents may fail."""
         if self.percent is None:
             return self.count

@@ -198,7 +198,7 @@ class VersionActions:
             built.version if built else activation.version.id
         )
         if is_new:
-            new = {activation.version.process: package}
+            new = {str(activation.version.process): package}
             await shared_key_names.require_own(
                 self._state(), self._sources, activation.environment, new, new
             )

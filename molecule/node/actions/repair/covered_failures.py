@@ -169,9 +169,9 @@ class CoveredFailures:
             superseded=False,
             retried=frozenset(name for name, one in state.repairs.items() if one.is_closed),
         )
-        for row in (await sources.store.history(query, limit=limit)).rows:
-            view = orjson.loads(row.body)
-            if view["durability"] == "durable" and not repairs.is_closed(state, row.execution):
+        for run in (await sources.store.history(query, limit=limit)).rows:
+            view = orjson.loads(run.body)
+            if view["durability"] == "durable" and not repairs.is_closed(state, run.execution):
                 yield view
 
     async def _covering_run(self, planning: Planning, item: View | DeadLetterRow) -> str:
