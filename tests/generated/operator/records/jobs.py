@@ -67,6 +67,9 @@ class Job:
     def processes(self, revision=0, *, is_mistaken=False):
         steps = self._neutral_steps(-1)
         steps += [*catalog.POLLS.get(self.poll, ()), *[catalog.DEDUP] * self.has_dedup]
+        if self.hazard == "approvals" and self.trigger["type"] == "sql.watch":
+            # A resent change has a new row number, and a changed request is a new question.
+            steps.append(catalog.NEUTRAL_STEPS["map"] | {"id": "change"})
         if self.has_mapping:
             mapping = {name: name for name in catalog.FIELDS}
             mapping["price"] += " + 1000" * is_mistaken
