@@ -72,7 +72,7 @@ async def test_a_failed_file_is_rerun_once_on_the_fixed_version(
 
     await deploy(cluster, tmp_path, "$number(name)")
     (failed,) = await deliver(into="failed")
-    assert "1 document failed in step convert: to.n: Unable to cast" in failed["error"]
+    assert "1 document failed in step convert: to.n: $number" in failed["error"]
 
     await deploy(cluster, tmp_path, "name")
     rerun, _ = await deliver(into="done")

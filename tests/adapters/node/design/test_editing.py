@@ -225,4 +225,4 @@ async def test_a_result_that_is_nested_too_deeply_is_an_error_of_its_expression(
 
     (result,) = (await api("POST expressions/evaluate", body, model=Evaluations))["results"]
 
-    assert "nested too deeply" in result["error"]["message"]
+    assert "expression_depth_max" in result["error"]["message"]
