@@ -16,6 +16,7 @@ _CODES: Final = "missing_once_per|shared_once_per|blocking_record"
 _REFUSED: Final = re.compile(rf"(processes/\S+?\.yaml):\d+:\d+ (?:(?!\\n).)*?\[({_CODES})\]")
 _RETURNED_FILE: Final = re.compile(r"(processes/\S+?\.yaml):\d+:\d+ trigger\.if_same_name: a fail")
 _WATCH: Final = re.compile(r"""(\n +)?"?type"?: "?\w+\.watch"?""")
+_JSON_LIST: Final = '{"accept_warnings": ['
 _TOP_LEVEL_LIST: Final = re.compile(r"^accept_warnings: \[", re.MULTILINE)
 
 
@@ -43,8 +44,10 @@ def _with_newest(watch: re.Match[str]) -> str:
 
 
 def _accepting(text: str, code: str) -> str:
+    if text.startswith(_JSON_LIST):
+        return f'{_JSON_LIST}"{code}", {text.removeprefix(_JSON_LIST)}'
     if text.startswith("{"):
-        return f'{{"accept_warnings": ["{code}"], {text[1:]}'
+        return f'{_JSON_LIST}"{code}"], {text[1:]}'
     if _TOP_LEVEL_LIST.search(text):
         return _TOP_LEVEL_LIST.sub(rf"\g<0>{code}, ", text)
     return f"{text.removesuffix('\n')}\naccept_warnings: [{code}]\n"

@@ -139,7 +139,7 @@ async def test_apply_that_the_worker_could_not_do_is_refused(node: OneNode) -> N
 async def test_apply_that_the_state_refuses_says_what_is_invalid(node: OneNode) -> None:
     node.replies = [
         w.WorkerReply(
-            versions=[w.BuiltVersion(process="", version="v7")],
+            versions=[w.BuiltVersion(process="", version="v7", package=b"{}")],
             environment_settings=SETTINGS,
         )
     ]

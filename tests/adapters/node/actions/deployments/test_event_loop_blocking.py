@@ -42,7 +42,7 @@ async def test_a_large_deployment_and_the_periodic_scans_pause(node, monkeypatch
         if built.options.HasField("listener"):
             built.options.listener.path = f"/{number}"
     monkeypatch.setattr(site.deploy._builds, "build", AsyncMock(return_value=reply))
-    planner = Mock(sources=Mock(state=lambda: node.state))
+    planner = Mock(sources=Mock(state=lambda: node.state, store=node.store, page_size=100))
 
     apply = await most_calls_without_a_pause(site.deploy.apply(ADMIN, "dev", files, within_s=60))
     metrics = await most_calls_without_a_pause(
