@@ -312,6 +312,8 @@ class CoreCapabilities(Capabilities):
     """The step can write the key table rows of `CallContext.upcoming` with one commit."""
     hands_over: bool = False
     """The step stores its documents durably for another execution."""
+    sends_signal: bool = False
+    """The step sends a signal, which may end the wait of another execution."""
     gathers_executions: bool = False
     """The step ends its documents, and a new execution continues with the completed list."""
     uses_site_outbox: bool = False

@@ -5,6 +5,7 @@ interpreter's instructions as a worker would, without a network or real time. A 
 order in which concurrent instructions complete.
 """
 
+import dataclasses
 import random
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field, replace
@@ -96,7 +97,8 @@ def a_process(
     parsed = parse_process(
         text.encode(),
         "processes/story.yaml",
-        components,
+        # An engine remembers the variables that earlier processes have read.
+        dataclasses.replace(components, expressions=components.expressions.with_functions(())),
         limits,
         connections={},
         tables=set(tables or ()),

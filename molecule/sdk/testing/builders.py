@@ -5,6 +5,7 @@ would report.
 """
 
 import asyncio
+import dataclasses
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from dataclasses import dataclass, replace
 from functools import cache, partial
@@ -182,10 +183,12 @@ def parse_definition(
 ) -> ProcessDefinition:
     """Parse the YAML of a process, from after its name."""
     called = {f"processes/{name}.yaml": cleandoc(text).encode() for name, text in processes.items()}
+    registry = registry or installed_components()
     parsed = parse_process(
         f"molecule: 2\nprocess: p\n{body}".encode(),
         "p.yaml",
-        registry or installed_components(),
+        # An engine remembers the variables that earlier processes have read.
+        dataclasses.replace(registry, expressions=registry.expressions.with_functions(())),
         Limits(),
         processes=ProcessIndex(called, Limits()),
     )

@@ -60,6 +60,7 @@ class SignalSend(CoreCapabilities, standard=True):
     """Stores a signal with its receiver and leaves the document unchanged."""
 
     hands_over = True
+    sends_signal = True
     writes = SENDS
     effect = Effect.IDEMPOTENT
     default_output = "keep"

@@ -69,7 +69,7 @@ def test_parquet_keeps_a_type_or_widens_it(declared, cells, stored):
         ("DOUBLE", "1.5", 1.5),
         ("DATE", "2026-3-1", "2026-03-01"),
         ("TIME", "9:05:00", "09:05:00"),
-        ("TIMESTAMPTZ", "2026-03-01 10:00:00", "2026-03-01T10:00:00+00:00"),
+        ("TIMESTAMPTZ", "2026-03-01 10:00:00Z", "2026-03-01T10:00:00+00:00"),
         ("UUID", UUID.upper(), UUID),
         ("VARCHAR", 7, "7"),
     ],

@@ -10,7 +10,6 @@ from molecule.definition.process.model import ProcessDefinition, StepNode
 from molecule.model.effect import WriteKind
 
 _CHANGING: Final = (WriteKind.OVERWRITE, WriteKind.DELETE)
-_SEND_SIGNAL: Final = "signal.send"
 
 
 def keeps_turn(definition: ProcessDefinition) -> bool:
@@ -22,7 +21,7 @@ def keeps_turn(definition: ProcessDefinition) -> bool:
     steps = list(block_members.in_place_of_blocks(step_roles.nested(definition.steps)))
     # The record's next input may be due earlier, or may send the signal that ends the wait.
     is_scheduled = any(one.capabilities.due_time is not None for one in steps)
-    if is_scheduled or any(one.type == _SEND_SIGNAL for one in steps):
+    if is_scheduled or any(one.capabilities.sends_signal for one in steps):
         return False
     return any(needs_turn_during_wait(definition, one) for one in steps)
 

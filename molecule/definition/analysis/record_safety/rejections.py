@@ -33,7 +33,7 @@ class _Uses:
 def stops(definition: ProcessDefinition, approval: StepNode) -> bool:
     """Return whether the documents that are not approved end at this step."""
     if approval.config.has("on_reject"):
-        return approval.config.text("on_reject") == "stop"
+        return approval.config.text("on_reject") != "continue"
     uses = _uses(definition, approval)
     return bool(uses.ignoring) and not uses.handling
 

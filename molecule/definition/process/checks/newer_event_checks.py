@@ -21,7 +21,7 @@ def check(definition: ProcessDefinition, findings: Findings) -> None:
     if not definition.trigger.capabilities.event_key or record_risks.replaces_events(definition):
         return
     every = list(step_roles.nested(definition.steps))
-    if any(one.type == "signal.send" for one in every):
+    if any(one.capabilities.sends_signal for one in every):
         return  # The process passes its later events to the execution that waits.
     for step in every:
         around = [one for one in every if one is step or step_roles.is_inside(step.path, one)]
