@@ -2,12 +2,14 @@
 
 import asyncio
 import json
+import sqlite3
 import sys
 import threading
 from contextlib import asynccontextmanager, contextmanager
 from dataclasses import replace
 
 from aiohttp import web
+from mocksap import batch
 from mocksap.server import Config, make_server
 
 from molecule.component.imported_api import Description
@@ -22,6 +24,22 @@ ROOTS = {
     "v4": "/sap/opu/odata4/sap/api_salesorder/srvd_a2x/sap/api_salesorder/0001",
 }
 ORDERS = {"v2": "A_SalesOrder", "v4": "SalesOrder"}
+
+
+class _Snapshot(sqlite3.Connection):
+    """Closes itself. mock-sap leaves its snapshots open, and their warnings fail any later test."""
+
+    def __del__(self):
+        self.close()
+
+
+def _snapshot(database):
+    copy = sqlite3.connect(":memory:", factory=_Snapshot, check_same_thread=False)
+    database.backup(copy)
+    return copy
+
+
+batch._snapshot = _snapshot
 
 
 @contextmanager
