@@ -18,7 +18,7 @@ const SOURCES = [
   "scheduler/explanations/next_steps.py",
   "worker/write_order/write_guard.py",
 ].filter((path) => path.endsWith(".py"));
-const WITHOUT_CONTROL = /`molecule (singer install|standby status)`/;
+const WITHOUT_CONTROL = /`molecule (singer install|standby status|cluster release [^`]*)`/;
 const FLAG_WITH_CONTROL =
   /--(repeat|overwrite|dismiss|skip|rows|merge|on-conflict|remove-needed)(?![\w-])/;
 /** Wordings that the server has dropped, but that stored errors or older sites still have. */
