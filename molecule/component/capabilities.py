@@ -286,10 +286,12 @@ class CoreCapabilities(Capabilities):
 
     # Transactions
     transaction_role: TransactionRole = TransactionRole.SEPARATE
+
+    # Deployment
     refusal: str = ""
-    """Set by the parser if the statement cannot do what it says. The operation must then fail."""
-    steps_before_commit: frozenset[str] = frozenset()
-    """Set with `refusal`. If one of these steps has failed, the statement has nothing to undo."""
+    """Why a new deployment must refuse the step, as `field: problem; fix`. A stored version still
+    opens, so the operation must fail where it would do harm.
+    """
 
     # Message batches
     writes_in_order: bool = False

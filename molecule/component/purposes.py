@@ -52,7 +52,3 @@ class TransactionRole(Enum):
     SEPARATE = auto()
     """It cannot be part of one."""
     JOINS = auto()
-    DELIMITS = auto()
-    """Its statement tries to start, configure or commit one."""
-    UNDOES = auto()
-    """Its statement tries to roll one back, or needs an earlier savepoint."""

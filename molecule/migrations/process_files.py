@@ -20,6 +20,7 @@ from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.safe_yaml import YamlNode, load
 from molecule.migrations import process_settings
 from molecule.migrations.process_settings import RENAMED, SETTINGS, Part, Setting, Value
+from molecule.support import sql_tokens
 
 # A stored file has passed the limits of its own cluster, which may be higher than the defaults.
 _LIMITS: Final = Limits(yaml_bytes_max=2**31, yaml_depth_max=200, yaml_events_max=2**31)
@@ -29,8 +30,11 @@ _PATH_FIELDS: Final = (
 )
 _CONNECTION_NAMES: Final = {"refuses_by_503": "treat_503_as_definite", "written": "encoding"}
 _OLD_NAMES: Final = {*(name for name, _ in RENAMED), *_CONNECTION_NAMES, *removed_settings.FIELDS}
+_COMMANDS: Final = "begin|start|set|prepare|commit|rollback|end|abort|save|release|xa"
 _OLD_ENTRIES: Final = (
     ("molecule", r"(?!\s*2\b)"),
+    # A comment may come before the command.
+    ("statement", rf"""[\s"'|>+\d-]*(?:(?<=--)|[/#]|(?i:{_COMMANDS}))"""),
     ("types", r"""\s*["']?(values|source)\b"""),  # A `map` has a field of this name too.
     *((name, "") for name in sorted(_OLD_NAMES - {"types"})),
     *((one.name, rf"""\s*["']?{value}\b""") for one in SETTINGS for value in one.respelled),
@@ -222,12 +226,22 @@ def _migrate_process(
             if not setting.types or part.type in setting.types:
                 old = setting.default(is_of_0_5=has_defaults_of_0_5) if is_version_1 else None
                 _migrate_setting(editor, part, setting, old, urls)
+        _hold_transaction_step(editor, part)
         if cascades and part.type == "sql.replace" and "table_rules" not in part.node.items:
             editor.set(part, ("table_rules",), "cascade")
     _keep_sending_rejections(editor, root)
     _keep_returned_files_newest(editor, root)
     _keep_shared_catches(editor, root)
     _migrate_accepted_warnings(editor, root)
+
+
+def _hold_transaction_step(editor: _Editor, part: Part) -> None:
+    """Hold a process that expects BEGIN or ROLLBACK to span steps, which never had that effect."""
+    source = process_settings.text(part.node, "statement")
+    is_sql = part.type in ("sql.execute", "sql.query", "sql.lookup")
+    if is_sql and (command := sql_tokens.guess(source).transaction_command):
+        description = f"`statement: {command}` (use a `transaction` block) in {part.name}"
+        editor.file.holds.append(Hold(description, ""))
 
 
 def _keep_sending_rejections(editor: _Editor, root: YamlNode) -> None:

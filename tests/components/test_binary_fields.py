@@ -135,7 +135,7 @@ def test_a_routines_request_has_the_types_that_a_checkpoint_needs(given):
 def test_the_placeholders_of_binary_columns_are_recognized(sql, expected):
     tables = {"t": {"id": True, "note": False, "the photo": True}}
     statement = Statement.of("SELECT 1").rewritten(sql)
-    assert wanted_placeholders(statement.without_literals(), tables) == set(expected)
+    assert wanted_placeholders(statement.text.code, tables) == set(expected)
 
 
 def test_each_argument_of_a_routine_has_its_own_type():

@@ -12,7 +12,7 @@ from molecule.boomi.jsonata_text import field_name, quote
 from molecule.boomi.profiles import FieldPath, Node
 from molecule.boomi.sql import sql_statements
 from molecule.boomi.sql.jdbc import Database
-from molecule.boomi.sql.sql_statements import HINT, QUOTED
+from molecule.boomi.sql.sql_statements import HINT
 from molecule.boomi.translation import (
     PathState,
     Step,
@@ -23,6 +23,7 @@ from molecule.boomi.translation import (
     refuse_other_options,
 )
 from molecule.boomi.values import Values
+from molecule.support import sql_tokens
 
 _FUNCTIONS: Final = {
     "request_field": """\
@@ -47,7 +48,7 @@ function($row, $numbers) {
 _VARIABLE: Final = r"\$(?P<name>[^\W\d][\w.]*)"
 _PLACEHOLDER: Final = re.compile(
     rf"(?P<list>\b(?i:(?P<negated>not\s+)?in)\s*\(\s*)?(?<!\w)(?P<quote>'?){_VARIABLE}(?P=quote)"
-    rf"(?(list)\s*\))|{QUOTED}|\?"
+    r"(?(list)\s*\))|\?"
 )
 _COMPARED: Final = re.compile(r"(?i)\b(\w+)[\"`\]]?\s*(?:[<>!]?=|<>|[<>]|\s(?:not\s+)?like)\s*\Z")
 _INSERT: Final = re.compile(r"(?i)\(([^()]+)\)\s*values\s*\(([^()]*)\Z")
@@ -148,8 +149,6 @@ class _Operation:
         has_lists = is_set(self._fields.get("INClause"))
 
         def bind(match: re.Match[str]) -> str:
-            if not match["name"] and match[0] != "?":
-                return match[0]
             name = match["name"] or _column_before(sql[: match.start()])
             if not (match["list"] and has_lists):
                 arguments.append((name, self._field(name)))
@@ -165,7 +164,7 @@ class _Operation:
             sql = f"SELECT * FROM {self._table()} {sql}"
         else:
             sql = self._in_schema(sql)
-        return _PLACEHOLDER.sub(bind, sql), arguments
+        return sql_statements.substitute(_PLACEHOLDER, bind, sql), arguments
 
     def _in_schema(self, sql: str) -> str:
         """Qualify the operation's tables, because a step cannot change the default schema."""
@@ -177,8 +176,8 @@ class _Operation:
         )
         schema = self._database.quoted(self._schema)
         tables = "|".join(re.escape(name.strip()) for name in self._object.split(","))
-        place = rf"(?i){QUOTED}|\b((?:from|join|into|update)\s+)(?=[\"`]?(?:{tables})(?![\w.]))"
-        qualified = re.sub(place, lambda at: f"{at[1]}{schema}." if at[1] else at[0], sql)
+        place = re.compile(rf"(?i)\b(?:from|join|into|update)\s+(?=[\"`]?(?:{tables})(?![\w.]))")
+        qualified = sql_statements.substitute(place, lambda at: f"{at[0]}{schema}.", sql)
         return qualified if self._object else sql
 
     def _select(self) -> tuple[str, list[tuple[str, str]]]:
@@ -294,7 +293,7 @@ def _column_before(sql: str) -> str:
     """Return the column that a `?` after this SQL is compared with or inserted into."""
     if compared := _COMPARED.search(sql[-200:]):
         return compared[1]
-    if insert := _INSERT.search(re.sub(r"'[^']*'|\(\)", "", sql)):
+    if insert := _INSERT.search(sql_tokens.guess(sql).code.replace("()", "")):
         columns, position = insert[1].split(","), insert[2].count(",")
         if position < len(columns):
             return columns[position].strip().strip('"`[]')

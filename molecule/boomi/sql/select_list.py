@@ -3,8 +3,10 @@
 import re
 from typing import Final
 
+from molecule.support import sql_tokens
+
 _NAME: Final = r'[^\W\d][\w$#\u30fb]*|"[^"]+"|`[^`]+`|\[[^\W\d][^\[\]]*\]'
-_TOKEN: Final = re.compile(rf"--[^\n]*|/\*.*?(?:\*/|\Z)|'[^']*'|{_NAME}|\d+|\S", re.DOTALL)
+_TOKEN: Final = re.compile(rf"'+|{_NAME}|\d+|\S")
 _CLAUSES: Final = frozenset({"from", "where", "union", "intersect", "except", "order", ";"})
 
 
@@ -23,9 +25,10 @@ def _items(sql: str) -> list[list[str]]:
     """Return the tokens of each item of the outermost select list, without nested tokens."""
     items: list[list[str]] = []
     depth = 0
-    for word in _TOKEN.findall(sql):
+    for match in _TOKEN.finditer(sql_tokens.guess(sql).masked("'")):
+        word = sql[match.start() : match.end()]
         depth += (word in {"(", "["}) - (word in {")", "]"})
-        if depth or word.startswith(("--", "/*")):
+        if depth:
             continue
         if not items:
             items = [[]] if word.lower() == "select" else []

@@ -1,15 +1,15 @@
 """Convert JDBC statements, procedure calls and their values to the fields of `sql` steps."""
 
 import re
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Final
 
 from molecule.boomi import function_files
 from molecule.boomi.sql.jdbc import Database
 from molecule.boomi.translation import Step, Translation, UntranslatableError, is_set
+from molecule.support import sql_tokens
 
 HINT: Final = "write the `sql` step yourself; the translated connection is in connections/"
-QUOTED: Final = r"'[^']*'|\"[^\"]*\"|--[^\n]*|/\*[\s\S]*?(?:\*/|\Z)"
 NAME: Final = r"[A-Za-z_][A-Za-z0-9_]*"
 QUALIFIED_NAME: Final = re.compile(rf"{NAME}(\.{NAME})?")
 _SQL_DATE: Final = r"""/* A date in Boomi's internal format as SQL reads it, or nothing. */
@@ -21,7 +21,18 @@ function($value) {
 
 def masked(sql: str) -> str:
     """Return the SQL with spaces in place of its literals and comments."""
-    return re.sub(QUOTED, lambda quoted: " " * len(quoted[0]), sql)
+    return sql_tokens.guess(sql).bare
+
+
+def substitute(pattern: re.Pattern[str], replace: Callable[[re.Match[str]], str], sql: str) -> str:
+    """Replace the matches that do not start inside a string, a quoted name or a comment."""
+    spans = [(token.start, token.end) for token in sql_tokens.guess(sql).quoted]
+
+    def unless_quoted(match: re.Match[str]) -> str:
+        is_quoted = any(start < match.start() < end for start, end in spans)
+        return match[0] if is_quoted else replace(match)
+
+    return pattern.sub(unless_quoted, sql)
 
 
 def typed(translation: Translation, expression: str, data_type: str | None) -> str:

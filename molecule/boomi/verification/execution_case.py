@@ -16,11 +16,11 @@ from molecule.formats.records import ReadOptions
 from molecule.formats.xml.documents import decode_xml
 from molecule.model.codec import lossless_json
 from molecule.model.effect import Effect
+from molecule.support import sql_tokens
 
 TRIGGER: Final = "trigger"
 RESULT: Final = "result"
 _WITHOUT_INPUT: Final = frozenset({"manual", "schedule"})
-_SQL_PARAMETER: Final = re.compile(r"'[^']*'|--[^\n]*|(?<![:\w]):(\w+)")
 _FILE_FACTS: Final = {"modified": "2026-01-01T00:00:00Z", "stamp": "1"}
 _SOAP: Final = "http://schemas.xmlsoap.org/soap/envelope/"
 
@@ -200,7 +200,7 @@ def _response(document: SavedDocument, step: StepNode) -> dict[str, Any]:
 
 def _written_columns(step: StepNode) -> list[str]:
     if statement := _setting(step.config, "statement", ""):
-        return list(dict.fromkeys(filter(None, _SQL_PARAMETER.findall(statement))))
+        return list(dict.fromkeys(one[1] for one in sql_tokens.guess(statement).parameters()))
     values = _setting(step.config, "values", None)
     return list(values.items) if values else []
 

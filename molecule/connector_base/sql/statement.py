@@ -3,7 +3,7 @@
 import copy
 import hashlib
 import re
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Any, Final
 
 from molecule.component.batches.mapping import map_rows
@@ -13,16 +13,12 @@ from molecule.connector_base.sql.encoded_bytes import marked_column, marked_row
 from molecule.data.rows.row_batches import Rows
 from molecule.expression.expression import Expressions, data_error
 from molecule.model.document import Document
-from molecule.model.errors import InvalidConfig
 from molecule.model.types.field_types import FieldTypes
+from molecule.support import sql_tokens
+from molecule.support.sql_tokens import Kind, SqlText
 
-_QUOTED: Final = re.compile(
-    r"'(?:[^']|'')*'|\"(?:[^\"]|\"\")*\"|`[^`]*`|--[^\n]*|/\*.*?\*/", re.DOTALL
-)
 _SELECT: Final = re.compile(r"[\s(]*(?:SELECT|WITH|VALUES|TABLE)\b", re.IGNORECASE)
 _SUMMARY_LENGTH: Final = 120
-_PLACEHOLDER: Final = re.compile(rf"{_QUOTED.pattern}|(?<![:\w]):([A-Za-z_]\w*)", re.DOTALL)
-"""Also matches literals and comments, so that their colons are skipped."""
 _ROW_LIMIT: Final = re.compile(
     r"\b(?P<clause>LIMIT|OFFSET|TOP|FETCH\s+(?:FIRST|NEXT)|ROWNUM)\b"
     r"(?=[\s(<=]*(?P<count>[1-9][0-9]*\b(?!\)?\s*PERCENT)|:\w+))"
@@ -33,63 +29,77 @@ _ROW_LIMIT: Final = re.compile(
 
 
 class Statement:
-    """A SQL statement and its parameters, validated against each other."""
+    """A SQL statement and its parameters.
+
+    An environment supplies the database, so a step first has the statement in any dialect in which
+    it is valid. Only the result of `in_dialect` may be sent.
+    """
 
     def __init__(self, config: Config) -> None:
         source = config.text("statement")
         self.summary = " ".join(source.split())[:_SUMMARY_LENGTH]
         """The statement on one line, truncated for display."""
-        self._parse(source)
         self._parameters: Expressions = config.expressions("parameters")
-        placeholders = {name for name, _ in self.placeholders}
-        parameter_names = set(self._parameters.items)
-        if placeholders - parameter_names:
-            raise InvalidConfig(f"parameters: :{min(placeholders - parameter_names)} has no value")
-        if parameter_names - placeholders:
-            name = min(parameter_names - placeholders)
-            raise InvalidConfig(
-                f"parameters: {name} is not used in the statement; write :{name} without quotes"
-            )
-        if ";" in _QUOTED.sub(" ", source).rstrip().rstrip(";"):
-            raise InvalidConfig("statement: must be a single statement")
+        self._dialects: dict[str, Statement] = {}
+        names = self._parameters.items
+        text = next((x for x in sql_tokens.readings(source) if not _problem(x, names)), None)
+        self._split(text or max(sql_tokens.readings(source), key=lambda x: x.is_one_statement))
+        self.problem = _problem(self.text, names)
+        """Why the statement does not fit its parameters or is not one statement, or ""."""
 
     @classmethod
-    def of(cls, source: str) -> Statement:
-        """Return a statement without parameters."""
-        return cls(Config({"statement": source, "parameters": None}))
+    def of(cls, query: str, dialect: str = "postgres") -> Statement:
+        """Return a generated query, which has no parameters or semicolon to look for."""
+        made = cls.__new__(cls)
+        made.summary, made.problem, made.dialect, made.is_select = "", "", dialect, True
+        return made._joined(query, [])  # noqa: SLF001
 
-    def _parse(self, source: str) -> None:
-        self.source = source
-        self.is_select = _SELECT.match(_QUOTED.sub(" ", source)) is not None
-        matches = [match for match in _PLACEHOLDER.finditer(source) if match[1]]
-        starts = [*(match.start() for match in matches), len(source)]
-        self.head = source[: starts[0]]
+    def _split(self, text: SqlText) -> None:
+        self.source, self.dialect = text.source, text.dialect
+        self.body = text.source[: text.end]
+        """The SQL without its terminator."""
+        self.is_select = _SELECT.match(text.bare) is not None
+        matches = list(text.parameters())
+        starts = [*(match.start() for match in matches), len(text.source)]
+        self.head = text.source[: starts[0]]
         """The SQL before the first placeholder."""
         self.placeholders = [
-            (match[1], source[match.end() : end])
+            (match[1], text.source[match.end() : end])
             for match, end in zip(matches, starts[1:], strict=True)
         ]
         """The name of each placeholder, and the SQL between it and the next."""
 
-    @property
-    def body(self) -> str:
-        """The SQL without its terminator."""
-        return without_terminator(self.source)
+    def _joined(self, head: str, placeholders: list[tuple[str, str]]) -> Statement:
+        """Return a copy that consists of these parts, without tokenizing them again."""
+        other = copy.copy(self)
+        other.head, other.placeholders, other._dialects = head, placeholders, {}  # noqa: SLF001
+        other.source = other.body = other.substitute(":{}".format)
+        return other
 
-    def without_literals(self) -> str:
-        """Return the SQL without its strings and comments. Quoted names remain."""
-        return _QUOTED.sub(
-            lambda quoted: quoted[0].replace(":", " ") if quoted[0][0] in '`"' else " ", self.source
-        )
+    @property
+    def text(self) -> SqlText:
+        """The tokenized SQL."""
+        return sql_tokens.read(self.source, self.dialect)
+
+    def in_dialect(self, dialect: str) -> Statement:
+        """Return the statement as this database reads it, with its `problem` there."""
+        if (known := self._dialects.get(dialect)) is None:
+            known = self._read(text := sql_tokens.read(self.source, dialect))
+            # Lint demands a value for a `:name` that only this database takes for a comment.
+            idle = text.commented_parameters().difference(name for name, _ in known.placeholders)
+            known.problem = _problem(text, self._parameters.items.keys() - idle)
+            self._dialects[dialect] = known
+        return known
 
     def fingerprint(self) -> str:
         """Return a digest of the SQL that ignores comments and the amount of white space."""
-        sql = _QUOTED.sub(lambda quoted: " " if quoted[0][0] in "-/" else quoted[0], self.source)
-        return hashlib.sha256(" ".join(without_terminator(sql).split()).encode()).hexdigest()
+        text = sql_tokens.read(self.body, self.dialect)
+        sql = text.replaced(lambda token: " " if token.kind is Kind.COMMENT else token.text)
+        return hashlib.sha256(" ".join(sql.split()).encode()).hexdigest()
 
     def row_limit(self) -> str:
         """Return the keyword of a clause that cuts the result short, or an empty string."""
-        sql = _QUOTED.sub(" ", self.source)
+        sql = self.text.bare
         is_recursive = "RECURSIVE" in sql.upper().split()
         enclosing: list[bool] = []
         for match in _ROW_LIMIT.finditer(sql):
@@ -108,17 +118,40 @@ class Statement:
         self, keys: Sequence[Mapping[str, Any]], column: str
     ) -> tuple[Statement, dict[str, Any]]:
         """Return one query and its values for all keys. `column` holds the index of a row's key."""
-        branches, values = [], {}
+        head, parts, values = "", list[tuple[str, str]](), {}
         for index, key in enumerate(keys):
-            sql = without_terminator(self.substitute(f":k{index}_{{}}".format))
-            branches.append(f"SELECT {index} AS {column}, q.* FROM (\n{sql}\n) q")  # noqa: S608 - the process's own statement
+            start = f"SELECT {index} AS {column}, q.* FROM (\n"  # noqa: S608 - the process's own statement
+            branch = self.wrapped(f"\nUNION ALL {start}" if index else start, "\n) q")
+            if parts:
+                parts[-1] = parts[-1][0], parts[-1][1] + branch.head
+            else:
+                head += branch.head
+            parts += ((f"k{index}_{name}", following) for name, following in branch.placeholders)
             values.update({f"k{index}_{name}": value for name, value in key.items()})
-        return self.rewritten("\nUNION ALL ".join(branches)), values
+        union = self._joined(head, parts)
+        union.is_select = True
+        return union, values
+
+    def wrapped(self, before: str, after: str) -> Statement:
+        """Return a copy with SQL around the body. That SQL must have no placeholders."""
+        names = [name for name, _ in self.placeholders]
+        pieces = [before + self.head, *(following for _, following in self.placeholders)]
+        pieces[-1] = pieces[-1].removesuffix(self.source[len(self.body) :]) + after
+        other = self._joined(pieces[0], list(zip(names, pieces[1:], strict=True)))
+        other.is_select = self.is_select or _SELECT.match(before) is not None
+        return other
+
+    def trimmed(self) -> Statement:
+        """Return the statement without its terminator."""
+        return self if self.body == self.source else self.wrapped("", "")
 
     def rewritten(self, source: str) -> Statement:
         """Return a copy with other SQL."""
-        other = copy.copy(self)
-        other._parse(source)  # noqa: SLF001
+        return self._read(sql_tokens.read(source, self.dialect))
+
+    def _read(self, text: SqlText) -> Statement:
+        other = self._joined("", [])
+        other._split(text)  # noqa: SLF001
         return other
 
     def substitute(self, placeholder: Callable[[str], str]) -> str:
@@ -170,12 +203,23 @@ def typed_parameters(
     return dict(marked_row(evaluated, types)), types
 
 
-def without_terminator(sql: str) -> str:
-    """Remove the semicolon that may end a statement."""
-    masked = _QUOTED.sub(lambda quoted: " " * len(quoted[0]), sql)
-    return sql[: masked.index(";")] if ";" in masked else sql
+def _problem(text: SqlText, parameters: Collection[str]) -> str:
+    placeholders = {match[1] for match in text.parameters()}
+    if not text.is_one_statement:
+        return "statement: must be a single statement"
+    if missing := placeholders.difference(parameters):
+        return f"parameters: :{min(missing)} has no value"
+    if not (unused := set(parameters) - placeholders):
+        return ""
+    if not text.is_complete:
+        return "statement: a quote or a comment is never closed"
+    name = min(unused)
+    return (
+        f"parameters: {name} is not used in the statement; write :{name} without quotes, and "
+        "outside of comments and `$$`"
+    )
 
 
 def _escape(sql: str) -> str:
-    """Escape the colons in literals and comments, which SQLAlchemy would take for parameters."""
-    return _QUOTED.sub(lambda quoted: quoted[0].replace(":", r"\:"), sql)
+    """Escape the colons between placeholders, which SQLAlchemy would take for parameters."""
+    return sql.replace(":", r"\:")

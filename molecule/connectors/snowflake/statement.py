@@ -5,10 +5,8 @@ from collections.abc import Collection
 from typing import Final
 
 from molecule.sdk import InvalidConfig
+from molecule.sdk.drivers import read_sql
 
-_QUOTED: Final = re.compile(
-    r"""'(?:[^'\\]|\\.)*'|"[^"]*"|(?<![\w$])\$\$.*?\$\$|(?:--|//)[^\r\n]*|/\*.*?\*/""", re.DOTALL
-)
 _PLACEHOLDER: Final = re.compile(r"""(?<![:\w$)\]"']):([A-Za-z_]\w*)""")
 """A colon that directly follows a value starts a path, as in `payload:customer`."""
 _READ: Final = re.compile(r"(?i)[\s(]*(?:SELECT|WITH|SHOW|DESC|DESCRIBE)\b")
@@ -17,8 +15,9 @@ _PROCEDURE: Final = re.compile(r"(?i)\bAS\s+PROCEDURE\s*\(")
 
 def parse_statement(source: str, parameters: Collection[str]) -> tuple[str, list[str]]:
     """Return the SQL for the driver, and the name of the parameter for each of its markers."""
-    code = _QUOTED.sub(lambda part: (" " if part[0][0] in "-/" else '"') * len(part[0]), source)
-    if ";" in code.rstrip().removesuffix(";"):
+    text = read_sql(source, "snowflake")
+    code = text.replaced(lambda one: (" " if one.kind.name == "COMMENT" else '"') * len(one.text))
+    if not text.is_one_statement:
         raise InvalidConfig("statement: must be a single statement")
     if not all(map(_READ.match, code.split("->>"))) or _PROCEDURE.search(code):
         raise InvalidConfig(

@@ -22,6 +22,7 @@ from molecule.component.config import Config
 from molecule.component.contract import CallContext
 from molecule.component.registry import connector
 from molecule.component.spec import ConnectorSpec, Example, Field
+from molecule.connector_base.sql.statement import Statement
 from molecule.connector_base.support import tls
 from molecule.connector_base.support.outbound_guard import guard_of
 from molecule.connector_base.support.pools.settings import SESSIONS_MAX
@@ -38,6 +39,7 @@ from molecule.connectors.sql.dialects.base import (
     Dialect,
     ServerSettings,
     missing_table,
+    statement_error,
     transient_error,
 )
 from molecule.connectors.sql.dialects.mysql.dialect import Mysql
@@ -335,6 +337,20 @@ class Sql:
             + (_READ_ONLY if is_read_only else "")
             + ("" if is_tested else _EXPERIMENTAL)
         )
+
+    async def statement(self, written: Statement, call: CallContext) -> Statement:
+        """Return a step's statement as this database reads it, or raise `StepError`."""
+        dialect = self.dialect
+        if dialect.other_escapes and "\\" in written.source:
+            query, syntax = dialect.other_escapes
+            async with self.read_only(call) as connection:
+                if (await connection.exec_driver_sql(query)).scalar():
+                    dialect.syntax = syntax
+            dialect.other_escapes = None
+        statement = written.in_dialect(dialect.syntax)
+        if statement.problem:
+            raise statement_error(statement.problem)
+        return statement
 
     async def run_prepared[Result](
         self, prepared: PreparedCall[Any, Result], call: CallContext

@@ -86,56 +86,61 @@ class SqlExecute(WriteOperation, standard=True):
     def __init__(self, config: Config) -> None:
         super().__init__(config, TargetTable())
         self._statement = Statement(config)
-        self._call = CallStatement(self._statement, exactly_once=self._exactly_once)
-        self.calls_routine = self._call.keyword == "CALL"
-        source = self._statement.source
-        self.leaves_session_state = not changes_rows(source) or "set_config" in source.lower()
-        self.creates_temporary_table = keyword_checks.creates_temporary_table(source)
-        self.takes_session_lock = keyword_checks.takes_session_lock(source)
-        is_exec = self._call.keyword in ("EXEC", "EXECUTE")
+        self.refusal = control_statements.refusal(self._statement)
+        text = self._statement.text
+        self.calls_routine = text.first_keyword == "CALL"
+        self.leaves_session_state = not changes_rows(text) or "set_config" in text.source.lower()
+        self.creates_temporary_table = keyword_checks.creates_temporary_table(text)
+        self.takes_session_lock = keyword_checks.takes_session_lock(text)
+        is_exec = text.first_keyword in ("EXEC", "EXECUTE")
         self.unchecked_procedure = "use `sql.call` with `return_status`" if is_exec else ""
-        self.transaction_role = control_statements.role_of(self._statement)
-        self.find_doubts = partial(doubts.of_write, self._statement.without_literals())
+        self.find_doubts = partial(doubts.of_write, text.code)
         self.row_mapping = config.expressions("parameters")
         self.writes = UNDECLARED
         self.effect = Effect.IDEMPOTENT if self._exactly_once else Effect.ONCE
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build the request from the statement's parameter values."""
-        control_statements.check_not_refused(self)
+        control_statements.check_runs(self._statement)
         return self._statement.request(document, context)
 
     def prepare_rows(self, rows: Rows, context: StepContext) -> Rows | None:
         """Return the parameter values of a batch of documents."""
-        control_statements.check_not_refused(self)
+        control_statements.check_runs(self._statement)
         return self._statement.values_of_batch(rows, context)
 
     async def _write(self, client: Sql, bodies: Rows, call: CallContext, *, alone: bool) -> Written:
-        if self._call.applies_to(client):
+        statement = await client.statement(self._statement, call)
+        procedure = CallStatement(statement, exactly_once=self._exactly_once)
+        if procedure.applies_to(client):
             in_transaction = partial(super()._write, client, bodies, call, alone=alone)
-            return await self._call.write(client, bodies, call, in_transaction, alone=alone)
-        client.dialect.check_statement(self._statement.source)
+            return await procedure.write(client, bodies, call, in_transaction, alone=alone)
+        client.dialect.check_statement(statement)
         return await super()._write(client, bodies, call, alone=alone)
 
     async def _run_prepared(self, client: Sql, rows: Rows, call: CallContext, /) -> Written | None:
         if len(rows) > 1:
             return None
         values = client.dialect.marked_parameters(rows.values()[0], rows.types)
+        statement = self._statement.in_dialect(client.dialect.syntax)
         return await statements.execute(
-            client, self._statement, values, call, exactly_once=self._exactly_once
+            client, statement, values, call, exactly_once=self._exactly_once
         )
+
+    def _sent(self, write: TableWrite) -> Statement:
+        return self._statement.in_dialect(write.writer.dialect.syntax)
 
     async def _apply(self, write: TableWrite, rows: Rows) -> None:
         await self._watch_settings(write, rows)
         async with own_temporary_tables(write.writer, len(rows)):
-            await write.writer.execute(self._statement, rows)
+            await write.writer.execute(self._sent(write), rows)
 
     async def _find_refused(
         self, write: TableWrite, rows: Rows, _cause: StepError, /
     ) -> Refusals | None:
         await self._watch_settings(write, rows)
         async with own_temporary_tables(write.writer, len(rows)):
-            return await write.writer.find_refused_executions(self._statement, rows)
+            return await write.writer.find_refused_executions(self._sent(write), rows)
 
     async def _watch_settings(self, write: TableWrite, rows: Rows) -> None:
         dialect, connection = write.writer.dialect, write.writer.connection
@@ -146,7 +151,7 @@ class SqlExecute(WriteOperation, standard=True):
             await dialect.watch_settings(connection, self._statement.source, values)
 
     async def _can_roll_back(self, write: TableWrite) -> bool:
-        return await write.writer.can_roll_back(self._statement)
+        return await write.writer.can_roll_back(self._sent(write))
 
     async def _receipt(self, write: TableWrite, sent: int) -> Receipt | None:
-        return await write.writer.statement_receipt(self._statement, sent)
+        return await write.writer.statement_receipt(self._sent(write), sent)

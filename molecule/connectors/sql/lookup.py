@@ -92,7 +92,8 @@ class SqlLookup(CoreCapabilities, standard=True):
     def __init__(self, config: Config) -> None:
         self.time_rules = TimeRules.of(config)
         self._statement = Statement(config)
-        self.transaction_role = control_statements.role_of(self._statement, is_query=True)
+        self.transaction_role = control_statements.role_of_query(self._statement)
+        self.refusal = control_statements.refusal(self._statement)
         self._pace = Pace()
         self._each = config.optional_expression("each")
         self._key = config.optional_expression("key")
@@ -133,7 +134,7 @@ class SqlLookup(CoreCapabilities, standard=True):
     @with_time_rules
     async def perform(self, client: Sql, request: Request, call: CallContext) -> Reply:
         """Return the result. A later request that fails is left for its own call to report."""
-        lookups = Lookups(client, self._statement, call, self._pace)
+        lookups = Lookups(client, await client.statement(self._statement, call), call, self._pace)
         later = (key for other in call.upcoming for key in other.body["keys"])
         await lookups.fetch(request.body["keys"], later)
         upcoming: list[tuple[Any, ...] | None] = []
@@ -155,10 +156,8 @@ class SqlLookup(CoreCapabilities, standard=True):
     @with_time_rules
     async def perform_rows(self, client: Sql, rows: Rows, call: CallContext) -> Reply:
         """Return the result of each row, or raise an error with all rows that have none."""
-        lookups, keys = (
-            Lookups(client, self._statement, call, self._pace),
-            [key for (key,) in rows.column("keys")],
-        )
+        lookups = Lookups(client, await client.statement(self._statement, call), call, self._pace)
+        keys = [key for (key,) in rows.column("keys")]
         matches, refused = await lookups.fetch_each(keys)
 
         def values(index: int) -> tuple[Any, ...]:

@@ -91,15 +91,16 @@ class SqlQuery(CoreCapabilities, standard=True):
         self.time_rules = TimeRules.of(config)
         self._statement = Statement(config)
         self.creates_temporary_table = False
-        self.takes_session_lock = takes_session_lock(self._statement.source)
+        self.takes_session_lock = takes_session_lock(self._statement.text)
+        self.refusal = control_statements.refusal(self._statement)
         self._rows = config.text("rows")
         self._names: list[str] = []
         """The column names of a recent result, which may repeat."""
         self.cursor: Cursor | None = Cursor.of(config, self._statement)
         self.repeats_from: Start | None = None
         if self.cursor is None:
-            self.transaction_role = control_statements.role_of(self._statement, is_query=True)
-            sql = self._statement.without_literals()
+            self.transaction_role = control_statements.role_of_query(self._statement)
+            sql = self._statement.text.code
             self.find_doubts = partial(doubts.of_query, sql, self._names)
         self.reads_batches = self._rows == "each"
         self._is_lookup = False
@@ -122,7 +123,7 @@ class SqlQuery(CoreCapabilities, standard=True):
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build the request from the query's parameter values."""
-        control_statements.check_not_refused(self)
+        control_statements.check_runs(self._statement)
         values = self._statement.values(document, context)
         body = values if self.cursor is None else {"step": context.step, "parameters": values}
         return Request(self._statement.summary, body)
@@ -130,11 +131,13 @@ class SqlQuery(CoreCapabilities, standard=True):
     @with_time_rules
     async def perform(self, client: Sql, request: Request, call: CallContext) -> Reply:
         """Return the rows as mappings; fail if there are more than `rows_max`."""
+        statement = await client.statement(self._statement, call)
         if self.cursor is not None:
-            return await self._load_changes(self.cursor, client, request, call)
+            cursor = self.cursor.with_statement(statement)
+            return await self._load_changes(cursor, client, request, call)
         builder, values = call.list_builder, request.body
         if builder is None or not self.reads_batches:
-            rows = await _read_in_memory(client, self._statement, values, call)
+            rows = await _read_in_memory(client, statement, values, call)
             self._names[:] = rows.names
             return Reply(
                 shape_output(list(rows), self._rows), f"{len(rows)} rows", types=rows.shared_types()
@@ -144,21 +147,19 @@ class SqlQuery(CoreCapabilities, standard=True):
         limit = min(client.rows_max, builder.size.short_list_max, PAGE_ROWS)
         try:
             if was_lookup:
-                few = await read_at_most(
-                    client, self._statement, values, call, limit, with_sizes=True
-                )
+                few = await read_at_most(client, statement, values, call, limit, with_sizes=True)
                 if few is not None and all(each is few.types for each in few.row_types()):
                     count, self._names[:] = len(few), few.names
                     return Reply(tuple(few), f"{count} rows", types=few.types)
             output, count = await read_all(
-                client, self._statement, values, call, builder=builder, names=self._names
+                client, statement, values, call, builder=builder, names=self._names
             )
         finally:
             is_short = was_lookup if count is None else count <= builder.size.short_list_max
             spent_s = time.monotonic() - started_s - client.network_allowance_s
             self._is_lookup = is_short and spent_s < _LOOKUP_S_MAX
         if self._is_lookup and not was_lookup:
-            await prepare_ahead(client, self._statement, call, limit, with_sizes=True)
+            await prepare_ahead(client, statement, call, limit, with_sizes=True)
         return Reply(output, f"{count} rows")
 
     def declared_structure(self, client: Sql, reply: Reply) -> dict[str, Any] | None:

@@ -19,8 +19,8 @@ from molecule.definition.shapes import declared, flow
 from molecule.definition.syntax.safe_yaml import YamlNode
 from molecule.model.effect import Effect
 from molecule.model.types.shapes import Kind, Shape
+from molecule.support import sql_tokens
 
-_QUOTED_OR_COMMENT: Final = re.compile(r"'(?:[^']|'')*'|--[^\n]*|/\*.*?\*/", re.DOTALL)
 _RETURNING: Final = re.compile(
     r"\b(?:RETURNING\s|OUTPUT\s+(?=(?:inserted|deleted)\.))(.*?)"
     r"(?:\b(INTO)\b|\b(?:VALUES|SELECT|FROM|WHERE|DEFAULT)\b|;|$)",
@@ -168,7 +168,7 @@ def _returned_columns(step: StepNode) -> list[str]:
     if step.connection is None or "statement" not in step.spec.fields or _returns_data(step):
         return []
     statement = step.config.anything("statement")
-    text = _QUOTED_OR_COMMENT.sub(" ", statement) if isinstance(statement, str) else ""
+    text = sql_tokens.guess(statement).code if isinstance(statement, str) else ""
     # A clause inside parentheses feeds the rest of the statement, and one with INTO a table.
     clauses = [
         match[1]

@@ -22,13 +22,14 @@ from molecule.definition.syntax.warning_codes import WarningCode
 from molecule.expression.expression import Expression
 from molecule.model.errors import Finding
 from molecule.model.types.shapes import Kind, Shape
+from molecule.support import sql_tokens
 
 _OLD_BOOLEANS: Final = {"yes": "true", "on": "true", "no": "false", "off": "false"}
 _SQL_PARTS: Final = re.compile(
-    r"(?P<string>'(?:[^']|'')*')|--[^\n]*|/\*.*?\*/|(?P<condition>\b(?:WHERE|ON|HAVING|WHEN)\b)"
+    r"(?P<string>'+)|(?P<condition>\b(?:WHERE|ON|HAVING|WHEN)\b)"
     r"|(?P<assignment>\b(?:SET|THEN)\b)|(?P<null>(?:!=|<>|=)\s*NULL\b)"
     r"|(?<![\w.:@$])(?P<same>[a-z_]\w*)\s*=\s*(?P=same)(?=\s*(?:$|[);]|AND\b|OR\b|ORDER\b|LIMIT\b))"
-    r"|(?P<joined>(?<=SET\s)\s*\w+\s*=\s*(?::?\w+|'[^']*')\s+AND\s+\w+\s*=)",
+    r"|(?P<joined>(?<=SET\s)\s*\w+\s*=\s*(?::?\w+|'+)\s+AND\s+\w+\s*=)",
     re.IGNORECASE | re.DOTALL,
 )
 _UNREAD_PROPERTIES: Final = Mistake(
@@ -172,7 +173,7 @@ def _of_sql(statement: str, parameters: set[str]) -> Iterator[Mistake]:
         hint = "write :NAME without quotes, and give its value in `parameters`"
         yield Mistake(WarningCode.LITERAL_EXPRESSION, f"{found[0]} is literal text here", hint)
     is_condition = False
-    for part in _SQL_PARTS.finditer(statement):
+    for part in _SQL_PARTS.finditer(sql_tokens.guess(statement).masked("'")):
         is_condition = bool(part["condition"]) or (is_condition and not part["assignment"])
         if part["null"] and is_condition:
             hint = "write IS NULL or IS NOT NULL"
@@ -183,8 +184,9 @@ def _of_sql(statement: str, parameters: set[str]) -> Iterator[Mistake]:
         if part["joined"]:
             what = "AND in SET makes one condition of the assignments"
             yield Mistake(WarningCode.MISREAD_EXPRESSION, what, "separate them with a comma")
-        for name in re.findall(r"(?<![:\w]):([A-Za-z_]\w*)", part["string"] or ""):
-            if name in parameters or part[0].strip("'%") == f":{name}":
+        string = statement[part.start() : part.end()] if part["string"] else ""
+        for name in re.findall(r"(?<![:\w]):([A-Za-z_]\w*)", string):
+            if name in parameters or string.strip("'%") == f":{name}":
                 hint = "remove the quotes, and add any % to the value in `parameters`"
                 what = f":{name} is literal text in a quoted string"
                 yield Mistake(WarningCode.LITERAL_EXPRESSION, what, hint)

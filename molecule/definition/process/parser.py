@@ -54,7 +54,6 @@ from molecule.definition.process.checks import (
     skipped_replacements,
     source_version_checks,
     spread_checks,
-    transaction_checks,
     volatile_checks,
 )
 from molecule.definition.process.model import (
@@ -140,7 +139,6 @@ def parse_process(
             not_found_checks.warn(definition, findings)
             record_key_checks.warn(definition, root, findings)
             retry_checks.warn(definition, findings)
-            transaction_checks.check_statements(definition.steps, findings)
         return ParseResult(
             None if errors else definition, errors, findings.warnings_in_order(), root
         )

@@ -209,6 +209,9 @@ class StepParser:
         except InvalidConfig as error:
             self.reader.report_invalid_config(node, where, error)
             return None
+        if refusal := capabilities_of(instance).refusal:
+            with self.reader.findings.admission():
+                self.reader.report_invalid_config(node, where, InvalidConfig(refusal))
         if capabilities_of(instance).waits_for_end:
             for name in sorted(_NOT_WITH_WAIT & set(node.items)):
                 what = (

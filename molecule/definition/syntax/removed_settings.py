@@ -66,6 +66,9 @@ WARNING_CODES: Final = {
     "ignored_idempotency_key": (
         "delete the code, and also the header if different requests can share its value"
     ),
+    "ignored_transaction": (
+        "delete the code, and replace the steps for BEGIN and COMMIT with a `transaction` block"
+    ),
     "misread_date": "delete the code, because `$toMillis` now fails for a date that does not fit",
     "missing_effect_key": "write `missing_once_per`",
     "repeated_append": "write `missing_once_per`",

@@ -23,7 +23,6 @@ class WarningCode(StrEnum):
     CONSTANT_KEY = auto()
     DROPPED_DUPLICATE = auto()
     EARLY_BOOKMARK = auto()
-    IGNORED_TRANSACTION = auto()
     INCOMPLETE_LIST = auto()
     MISSING_SOURCE_VERSION = auto()
     OVERTAKEN_WRITE = auto()

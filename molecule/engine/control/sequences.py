@@ -21,7 +21,6 @@ from molecule.engine.flow.completeness import (
 from molecule.engine.flow.failures import (
     body_retries,
     compensation,
-    empty_rollbacks,
     error_catching,
     in_doubt_branches,
     mapped_documents,
@@ -92,9 +91,6 @@ def advance(run: Run, sequence: Sequence) -> None:
     if run.observer is not None:
         run.observer.step_started(node, sequence.documents, run.variables)
     if run.held.reasons and undelivered_rows.is_held_bookmark(run, node):
-        step_runner.bypass(run, sequence, node)
-        return
-    if node.capabilities.refusal and empty_rollbacks.has_nothing_to_undo(sequence, node):
         step_runner.bypass(run, sequence, node)
         return
     lists = run.process.definition.list_checks.get(node.path)

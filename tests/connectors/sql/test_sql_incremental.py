@@ -3,12 +3,14 @@
 import pytest
 import pytest_asyncio
 
+from molecule.connector_base.sql.statement import Statement
 from molecule.connector_base.support.saved_cursors import SavedCursor
 from molecule.connectors.sql.polling import delivered_rows
 from tests.components.faults import faults_of
 from tests.connectors.sql import test_sql_batches
 from tests.connectors.sql.test_sql_long_queries import COUNT, NUMBERS, steps
 from tests.fakes.loads import Load
+from tests.unit.migrations.test_sql_cursors import MISREAD
 
 pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
 
@@ -59,6 +61,18 @@ async def test_later_loads_read_changes_ties_and_nulls(source):
     assert await source.ids() == []
     assert await source.ids(rows="all") == []
     assert source.outcome.values == [[]]
+
+
+async def test_a_cursor_with_the_fingerprint_of_0_8_continues(source, monkeypatch):
+    dialect = next((one for one in ("postgres", "sqlite") if one in source.settings), "mysql")
+    statement, former = next(iter(MISREAD[dialect].items()))
+    await source.insert((1, "09:00:00"))
+    with monkeypatch.context() as patch:
+        patch.setattr(Statement, "fingerprint", lambda _: former)
+        assert await source.ids(statement) == [1]
+    await source.insert((2, "10:00:00"))
+    assert await source.ids(statement) == [2]
+    assert await source.ids(statement) == []
 
 
 @pytest.mark.parametrize("fields", [{}, {"lookback": "2h"}])

@@ -39,8 +39,7 @@ def steps(statement, **fields):
 
 async def streamed(client, sql, timeout_s=60, **values):
     """Return the rows and the declared types of a query that takes the streaming path."""
-    statement, stored = Statement.__new__(Statement), []
-    statement._parse(sql)
+    statement, stored = Statement.of("", client.dialect.syntax).rewritten(sql), []
 
     def store(rows):
         stored.append(rows)

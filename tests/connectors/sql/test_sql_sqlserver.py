@@ -8,10 +8,10 @@ import pytest
 
 from molecule.component.config import Config
 from molecule.connectors.sql.connector import Sql
-from molecule.connectors.sql.dialects import keyword_checks
 from molecule.connectors.sql.dialects.network import NETWORK
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
+from molecule.support import sql_tokens
 from tests.components.builders import a_client, let_pass, performed
 from tests.components.fake_databases import Database, Rows, SqlServerConnection
 from tests.components.tds_server import refusing
@@ -214,7 +214,7 @@ def test_an_authority_of_its_own_is_refused_openly() -> None:
 
 def test_words_are_those_outside_of_texts() -> None:
     result = "SELECT 'DROP', [delete], \"insert\" /* exec */ FROM t -- commit"
-    assert keyword_checks.keywords(result) == ["SELECT", "FROM", "T"]
+    assert list(sql_tokens.read(result, "tsql").keywords()) == ["SELECT", "FROM", "T"]
 
 
 @pytest.mark.parametrize(

@@ -3,6 +3,7 @@
 import pytest
 
 from molecule.connectors.sql.dialects.subqueries import Subquery
+from molecule.support import sql_tokens
 
 
 @pytest.mark.parametrize(
@@ -16,4 +17,5 @@ from molecule.connectors.sql.dialects.subqueries import Subquery
     ],
 )
 def test_only_columns_of_the_result_are_ordered_outside(query, order):
-    assert Subquery.with_outer_order(query).order.removeprefix("ORDER BY ") == order
+    text = sql_tokens.read(query, "tsql")
+    assert Subquery.with_outer_order(text).order.removeprefix("ORDER BY ") == order

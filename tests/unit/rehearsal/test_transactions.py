@@ -1,11 +1,14 @@
 """Offline tests of a `transaction` block, and the steps that a deployment refuses."""
 
+import re
 import sqlite3
 from contextlib import closing
 
+import orjson
 import pytest
 
 from molecule.definition import package
+from molecule.migrations import process_packages
 from tests.fakes.loads import Load
 from tests.unit.rehearsal.case_runner import CONNECTIONS, REGISTRY, problems, report
 
@@ -50,7 +53,7 @@ def test_only_a_committed_document_has_effects_wherever_the_worker_crashes():
         ("type: sql.insert, table: t, create: true", "cannot create"),
         ("type: sql.insert, table: t, on_error: drop", "fail together"),
         ("type: sql.insert, table: t, connection: other", "runs on the connection store"),
-        ("type: sql.execute, statement: /* now */ commit;", "ends its transaction"),
+        ("type: sql.execute, statement: /* now */ commit;", "COMMIT cannot be a step"),
     ],
 )
 def test_a_step_that_cannot_join_is_refused(step, reason):
@@ -60,77 +63,87 @@ def test_a_step_that_cannot_join_is_refused(step, reason):
     assert reason in report(block, "input: [{}]", files=other).findings[0].what
 
 
-def steps_with(statements):
-    steps = (
-        f"{{id: s{number}, type: sql.execute, connection: store, statement: {statement}}}"
-        for number, statement in enumerate(statements.split(";"))
-    )
-    return f"steps: [{INSERT}, {', '.join(steps)}]"
-
-
-@pytest.mark.parametrize(
-    ("statement", "warnings"),
-    [
-        ("SAVEPOINT a; rollback to a", 2),
-        ("BEGIN; ROLLBACK", 2),
-        ("ROLLBACK", 1),
-        ("BEGIN", 1),
-        ("START TRANSACTION", 1),
-        ("COMMIT WORK", 1),
-        ("BEGIN DELETE FROM t END", 0),
-    ],
-)
-def test_a_false_transaction_gets_a_warning(statement, warnings):
-    process = f"molecule: 2\nprocess: p\n{steps_with(statement)}"
+def build(statement, type_="sql.execute"):
+    step = f"{{id: s, type: {type_}, connection: store, statement: {statement}}}"
     files = CONNECTIONS | {
-        "processes/p.yaml": process.encode(),
+        "processes/p.yaml": f"molecule: 2\nprocess: p\nsteps: [{INSERT}, {step}]".encode(),
         "environments/e.yaml": b"environment: e\nconnections: {store: {url: 'sqlite:////a.db'}}",
     }
-    built = package.build(files, "e", REGISTRY)
-    assert (len(built.versions), built.findings) == (1, ())
-    assert sum("`transaction`" in one.hint for one in built.warnings) == warnings
+    return package.build(files, "e", REGISTRY)
 
 
-async def test_a_deployed_rollback_still_opens_but_does_not_complete(tmp_path):
-    with closing(sqlite3.connect(tmp_path / "a.db")) as database:
-        database.execute("CREATE TABLE t (n)")
-    store = ("sql", f"{{url: 'sqlite:///{tmp_path}/a.db'}}")
-    outcome = await Load(steps_with("ROLLBACK"), {"store": store}).outcome()
-    assert (outcome.state, "cannot undo" in outcome.error) == ("FAILED", True)
+COMMANDS = [
+    *("BEGIN", "begin;", "BEGIN IMMEDIATE", "START TRANSACTION", "COMMIT WORK", "END", "ROLLBACK"),
+    *("SAVEPOINT a", "rollback to a", "RELEASE a", '"# first\\nBEGIN # now"', '"-- undo\\nABORT"'),
+]
 
 
-WRITE = "{id: one, type: sql.insert, connection: store, table: t, values: {n: n}}"
-SECOND = "{id: two, type: sql.insert, connection: store, table: t, values: {n: n - 2}}"
+@pytest.mark.parametrize("type_", ["sql.execute", "sql.query", "sql.lookup"])
+@pytest.mark.parametrize("statement", COMMANDS)
+def test_a_transaction_command_does_not_deploy(statement, type_):
+    (finding,) = build(statement, type_).findings
+    assert "cannot be a step" in finding.what
+    assert "`transaction` block" in finding.what
 
 
 @pytest.mark.parametrize(
-    ("body", "each", "inputs", "rows", "state"),
+    "statement",
+    ["BEGIN DELETE FROM t; END", "COMMIT PREPARED 'a'", '"# commit daily\\nDELETE FROM t"'],
+)
+def test_another_statement_with_such_a_word_deploys_and_is_not_held(statement):
+    (version,) = build(statement).versions
+    assert not process_packages.may_be_held(process_packages.migrate(version.package))
+
+
+def with_statement(stored, statement):
+    """Return a package that no deployment would build today."""
+    content = orjson.loads(stored)
+    content["files"] = {k: v.replace("VACUUM", statement) for k, v in content["files"].items()}
+    return orjson.dumps(content, option=orjson.OPT_SORT_KEYS)
+
+
+@pytest.mark.parametrize("statement", COMMANDS)
+def test_a_stored_version_with_a_transaction_command_opens_and_is_held(statement):
+    built = build("VACUUM")
+    migrated = process_packages.migrate(with_statement(built.versions[0].package, statement))
+    assert package.open_package(migrated, built.environment_settings, REGISTRY).definition.steps
+    assert "`transaction` block) in step s" in process_packages.hold(orjson.loads(migrated), {})
+
+
+@pytest.mark.parametrize(
+    ("steps", "state", "rows"),
     [
-        (WRITE, False, [{"n": -1}], [], "COMPLETED"),
-        (f"{WRITE}, {SECOND}", False, [{"n": -1}], [], "COMPLETED"),
-        (WRITE, True, [{"n": 1}, {"n": -1}, {"n": -2}], [1], "COMPLETED"),
-        (f"{WRITE}, {SECOND}", False, [{"n": 1}], [1], "FAILED"),
-        (WRITE, False, [{"n": 1}, {"n": -1}], [1], "FAILED"),
+        ("COMMAND(BEGIN), WRITE", "FAILED", []),
         (
-            f"{{id: s, type: split, path: rows}}, {WRITE}",
-            False,
-            [{"rows": [{"n": 1}, {"n": -1}]}],
-            [1],
+            "{id: t, type: try, body: [WRITE, BAD], catch: [{steps: [COMMAND(ROLLBACK)]}]}",
             "FAILED",
+            [(1,)],
         ),
+        ("WRITE, COMMAND(COMMIT)", "COMPLETED", [(1,)]),
     ],
 )
-async def test_a_rollback_passes_only_if_nothing_is_committed(
-    tmp_path, *, body, each, inputs, rows, state
+async def test_a_resumed_version_never_completes_with_half_of_its_rows(
+    tmp_path, monkeypatch, steps, state, rows
 ):
-    back = "{id: back, type: sql.execute, connection: store, statement: ROLLBACK}"
-    report = "{id: report, type: sql.insert, connection: store, table: refused, values: {n: '1'}}"
-    catch = f"catch: [{{steps: [{back}, {report}]}}]"
-    steps = f"steps: [{{id: t, type: try, each: {each}, body: [{body}], {catch}}}]"
+    before, command, after = re.split(r"COMMAND\((\w+)\)", steps)
+    steps = f"{before}{{id: s, type: sql.execute, connection: store, statement: VACUUM}}{after}"
+    bad = "{id: bad, type: sql.insert, connection: store, table: t, values: {n: '-1'}}"
+    steps = steps.replace("WRITE", INSERT).replace("BAD", bad)
+    monkeypatch.setattr(process_packages, "hold", lambda *_: "")
+    opens = package.open_package
+    monkeypatch.setattr(
+        package, "open_package", lambda one, *rest: opens(with_statement(one, command), *rest)
+    )
     store = ("sql", f"{{url: 'sqlite:///{tmp_path}/a.db'}}")
     with closing(sqlite3.connect(tmp_path / "a.db")) as database:
-        database.executescript("CREATE TABLE t (n CHECK (n >= 0)); CREATE TABLE refused (n)")
-        outcome = await Load(steps, {"store": store}, *inputs).outcome()
-        reports = len(inputs) - len(rows) if state == "COMPLETED" else 0
-        assert database.execute("SELECT count(*) FROM refused").fetchone() == (reports,)
-        assert (outcome.state, [n for (n,) in database.execute("SELECT n FROM t")]) == (state, rows)
+        database.execute("CREATE TABLE t (n CHECK (n >= 0))")
+        outcome = await Load(f"steps: [{steps}]", {"store": store}).outcome()
+        assert (outcome.state, database.execute("SELECT n FROM t").fetchall()) == (state, rows)
+    assert ("`transaction` block" in outcome.error) == (state == "FAILED")
+
+
+def test_a_stored_statement_that_is_no_longer_valid_opens():
+    built, statement = build("VACUUM"), r""""SELECT 'it\\'s :a'", parameters: {a: a}"""
+    assert "a is not used" in build(statement).findings[0].what
+    stored = with_statement(built.versions[0].package, statement)
+    assert package.open_package(stored, built.environment_settings, REGISTRY).definition.steps

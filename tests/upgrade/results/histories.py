@@ -158,11 +158,6 @@ def _stock(stage: Stage) -> object:
     return {path.partition("&")[0]: path[-1] for path, _ in stage.requests}
 
 
-def _refused_order(stage: Stage) -> object:
-    states = [stage.run({"id": stage.tag, "n": n}) for n in (1, -1)]
-    return states, stage.sql("SELECT n FROM prices"), [path for path, _ in stage.requests]
-
-
 def _reload(stage: Stage) -> object:
     return stage.run({"id": 1, "name": "new"}), stage.sql("SELECT name FROM customers")
 
@@ -236,25 +231,6 @@ HISTORIES: Final = {
         ],
         play=_stock,
         right={f"/stock?id={id_}": "1" for id_ in range(4)},
-    ),
-    "refused-order": History(
-        steps=[
-            {
-                "id": "order",
-                "type": "try",
-                "body": [
-                    _sql("begin", "execute", statement="SAVEPOINT a"),  # SQLite refuses BEGIN.
-                    _KEEP,
-                    _sql("commit", "execute", statement="COMMIT"),
-                ],
-                "catch": [
-                    {"steps": [_sql("back", "execute", statement="ROLLBACK"), _post("refusal")]}
-                ],
-            }
-        ],
-        schema=_PRICES,
-        play=_refused_order,
-        right=(["COMPLETED"] * 2, [(1,)], ["/refusal"]),
     ),
     "reloaded-parents": History(
         steps=[_sql("reload", "replace", table="customers", table_rules="cascade")],

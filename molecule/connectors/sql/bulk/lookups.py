@@ -166,7 +166,7 @@ class Lookups:
         for row in rows:
             groups[int(row.pop(columns[0]))].append(row)
         for key, group in zip(keys, groups, strict=True):
-            if len(group) > 1 and _ORDERED.search(self._statement.source):
+            if len(group) > 1 and _ORDERED.search(self._statement.text.bare):
                 self._size_max = 1  # A subquery does not keep its order.
                 return
             self._keep(key, group)

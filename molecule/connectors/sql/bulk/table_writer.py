@@ -92,11 +92,11 @@ class TableWriter:
 
     async def statement_receipt(self, statement: Statement, sent: int) -> Receipt | None:
         """Like `receipt`, for a process's own statement."""
-        table, may_skip = written_table(statement.source), False
+        table, may_skip = written_table(statement.text), False
         if table is None:
             return None
         if self.counts.uncounted:
-            may_skip = not always_inserts(statement.source)
+            may_skip = not always_inserts(statement.text)
             if self.dialect.reports_interception and all(map(is_identifier, table.split("."))):
                 await self.dialect.read_columns(self.connection, table)
         return self.counts.receipt(sent, Interception.of(self.connection, table), may_skip=may_skip)

@@ -3,18 +3,17 @@
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass, field
-from functools import lru_cache
 from itertools import compress
 from typing import Final
 
 from molecule.component.contract import Receipt
-from molecule.connectors.sql.dialects import keyword_checks
 from molecule.connectors.sql.dialects.interception import Interception
+from molecule.support.sql_tokens import SqlText
 
 _WRITE: Final = re.compile(
-    r"(?:\s|--[^\n]*\n|/\*.*?\*/)*+(?:INSERT|UPDATE|DELETE|MERGE|REPLACE)\s+"
+    r"\s*(?:INSERT|UPDATE|DELETE|MERGE|REPLACE)\s+"
     r"(?:(?:OR\s+\w+|IGNORE|INTO|FROM|ONLY)\s+)*([\w.\"]*)",
-    re.IGNORECASE | re.DOTALL,
+    re.IGNORECASE,
 )
 _CONDITIONS: Final = frozenset({"SELECT", "CONFLICT", "IGNORE", "DUPLICATE", "TABLE"})
 
@@ -87,17 +86,15 @@ class WriteCounts:
         )
 
 
-@lru_cache(maxsize=4_096)
-def written_table(sql: str) -> str | None:
+def written_table(text: SqlText) -> str | None:
     """Return a statement's table, "" if it is unclear, or None if its count means nothing."""
-    match = _WRITE.match(sql)
+    match = _WRITE.match(text.code)
     if match is None:
         return None
     parts = match[1].split(".")[-2:]
     return ".".join(part.strip('"') if '"' in part else part.lower() for part in parts)
 
 
-def always_inserts(sql: str) -> bool:
+def always_inserts(text: SqlText) -> bool:
     """Return whether a statement is an INSERT without any condition."""
-    words = keyword_checks.keywords(sql)
-    return words[:1] == ["INSERT"] and _CONDITIONS.isdisjoint(words)
+    return text.first_keyword == "INSERT" and _CONDITIONS.isdisjoint(text.keywords())

@@ -64,6 +64,10 @@ class Dialect(ABC):
 
     extra: str = ""
     """The package extra that installs the driver, unless every install has it."""
+    syntax: str
+    """The dialect in which `sql_tokens` reads this database's statements."""
+    other_escapes: tuple[str, str] | None = None
+    """A query for whether the server treats backslashes the other way, and the `syntax` if so."""
     key_type: str
     """The column type for effect keys, which must be usable as a primary key."""
     text_type: str
@@ -151,7 +155,7 @@ class Dialect(ABC):
             raise no_returned_row(target.name)
         return filled
 
-    def check_statement(self, statement: str) -> None:  # noqa: B027 - if DDL is transactional
+    def check_statement(self, statement: "Statement") -> None:  # noqa: B027 - if DDL is transactional
         """Raise `StepError` for a statement that a rollback would not undo."""
 
     @abstractmethod

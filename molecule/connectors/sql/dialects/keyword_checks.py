@@ -8,13 +8,11 @@ import re
 from typing import Any, Final
 
 from molecule.connectors.sql.dialects.base import statement_error
+from molecule.support import sql_tokens
+from molecule.support.sql_tokens import SqlText
 
 READ_ONLY_OPTION: Final = "molecule_reading"
 """The execution option that restricts a connection to queries during a call."""
-_LITERALS_AND_COMMENTS: Final = re.compile(
-    r"'(?:[^']|'')*'|\"(?:[^\"]|\"\")*\"|\[[^\]]*\]|--[^\n]*|/\*.*?\*/", re.DOTALL
-)
-_WORD: Final = re.compile(r"(?<![\w@:$#])[A-Za-z]+(?![\w$#])")
 _ROW_WRITES: Final = frozenset({"INSERT", "UPDATE", "DELETE", "MERGE"})
 _WRITE: Final = re.compile(
     "INSERT|UPDATE|DELETE|MERGE|TRUNCATE|CREATE|ALTER|DROP|GRANT|REVOKE|EXEC|EXECUTE|CALL|BEGIN|"
@@ -30,30 +28,25 @@ _SESSION_LOCK: Final = re.compile(
 )
 
 
-def keywords(statement: str) -> list[str]:
-    """Return the statement's words in order, in upper case."""
-    return [word.upper() for word in _WORD.findall(_LITERALS_AND_COMMENTS.sub(" ", statement))]
-
-
-def first_keyword(statement: str) -> str:
-    """Return the statement's first word, or "" if it has none."""
-    return next(iter(keywords(statement)), "")
-
-
-def changes_rows(statement: str) -> bool:
+def changes_rows(text: SqlText) -> bool:
     """Return whether a statement is an INSERT, UPDATE, DELETE or MERGE, possibly after a WITH."""
-    words = keywords(statement)
-    return not _ROW_WRITES.isdisjoint(words if words[:1] == ["WITH"] else words[:1])
+    first = text.first_keyword
+    return not _ROW_WRITES.isdisjoint(text.keywords() if first == "WITH" else [first])
 
 
-def creates_temporary_table(statement: str) -> bool:
+def creates_temporary_table(text: SqlText) -> bool:
     """Return whether a statement evidently creates a table in its session."""
-    return bool(_TEMPORARY_TABLE.search(_LITERALS_AND_COMMENTS.sub(" ", statement)))
+    return bool(_TEMPORARY_TABLE.search(_executed(text)))
 
 
-def takes_session_lock(statement: str) -> bool:
+def takes_session_lock(text: SqlText) -> bool:
     """Return whether a statement evidently takes a lock that outlasts its transaction."""
-    return bool(_SESSION_LOCK.search(_LITERALS_AND_COMMENTS.sub(" ", statement)))
+    return bool(_SESSION_LOCK.search(_executed(text)))
+
+
+def _executed(text: SqlText) -> str:
+    """Return the code that runs, which DO has in a string."""
+    return text.source if text.first_keyword == "DO" else text.bare
 
 
 def reject_writes(
@@ -62,8 +55,8 @@ def reject_writes(
     """Reject all but queries on a read-only connection (a `before_cursor_execute` hook)."""
     if not connection.get_execution_options().get(READ_ONLY_OPTION, False):
         return
-    tokens = keywords(statement)
-    if tokens[:1] not in (["SELECT"], ["WITH"]) or any(map(_WRITE.fullmatch, tokens)):
+    text = sql_tokens.read(statement, "oracle" if connection.dialect.name == "oracle" else "tsql")
+    if text.first_keyword not in ("SELECT", "WITH") or any(map(_WRITE.fullmatch, text.keywords())):
         raise statement_error(
             "a query must be a single SELECT or WITH statement that does not write"
         )

@@ -5,10 +5,10 @@ from collections.abc import Iterator
 from itertools import groupby
 from typing import Final, NamedTuple
 
-_COMMENT: Final = r"--[^\n]*|/\*.*?\*/"
-_QUOTED_NAME: Final = r'"(?:[^"]|"")*"|`[^`]*`|\[(?:[^\]]|\]\])*\]'
-_TOKEN: Final = re.compile(rf"({_COMMENT})|'(?:[^']|'')*'|{_QUOTED_NAME}|[\w@:$#]+|\S", re.DOTALL)
-_NAME: Final = re.compile(rf"\w+|{_QUOTED_NAME}")
+from molecule.support.sql_tokens import SqlText, Token
+
+_NAME: Final = re.compile(r'\w+|["`[].+', re.DOTALL)
+"""Matches a token that is a name."""
 
 
 class Subquery(NamedTuple):
@@ -20,30 +20,30 @@ class Subquery(NamedTuple):
     hints: str = ""
 
     @classmethod
-    def with_outer_order(cls, sql: str) -> Subquery:
+    def with_outer_order(cls, text: SqlText) -> Subquery:
         """Repeat the query's ORDER BY outside, as far as it names columns of the result."""
-        return cls(sql, order=_outer_order([token[0] for token in top_level(sql)]))
+        return cls(text.source, order=_outer_order([token.text for token in top_level(text)]))
 
     @classmethod
-    def for_sqlserver(cls, sql: str) -> Subquery:
+    def for_sqlserver(cls, text: SqlText) -> Subquery:
         """Move WITH, ORDER BY and OPTION outside."""
-        starts: dict[str, int] = {}
-        for token in top_level(sql):
-            starts.setdefault(token[0].upper(), token.start())
+        sql, tokens, starts = text.source, list(top_level(text)), dict[str, int]()
+        for token in tokens:
+            starts.setdefault(token.text.upper(), token.start)
         start = starts.get("SELECT", 0) if next(iter(starts), "") == "WITH" else 0
         end = starts.get("OPTION", len(sql))
         # With TOP or OFFSET, the order selects rows and is allowed.
         stop = end if starts.keys() & {"TOP", "OFFSET"} else starts.get("ORDER", end)
-        order = cls.with_outer_order(sql[start:end]).order
+        order = _outer_order([token.text for token in tokens if start <= token.start < end])
         return cls(sql[start:stop], sql[:start], order, sql[end:])
 
 
-def top_level(sql: str) -> Iterator[re.Match[str]]:
+def top_level(text: SqlText) -> Iterator[Token]:
     """Yield the tokens outside of comments and parentheses, and each outermost `)`."""
     depth = 0
-    for token in _TOKEN.finditer(sql):
-        depth += (token[0] == "(") - (token[0] == ")")
-        if not depth and not token[1]:
+    for token in text.tokens():
+        depth += (token.text == "(") - (token.text == ")")
+        if not depth:
             yield token
 
 

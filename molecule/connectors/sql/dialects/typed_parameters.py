@@ -122,7 +122,7 @@ async def _placeholders_of(
     statement: Statement,
     is_wanted: Callable[[str], bool],
 ) -> set[str]:
-    sql = statement.without_literals()
+    sql = statement.text.code
     names = dict.fromkeys(map(_unquoted, _TABLE.findall(sql)))
     tables = {name: await _columns(dialect, connection, name, is_wanted) for name in names}
     return wanted_placeholders(sql, tables)

@@ -8,6 +8,7 @@ Invariant: the cursor that an execution submits never exceeds the rows that its 
 """
 
 import base64
+import copy
 import time
 from bisect import bisect_left, bisect_right
 from collections import Counter
@@ -85,6 +86,12 @@ class Cursor(CursorSettings):
         """Return the step's settings, or None if it reads all rows."""
         return cls(config, statement) if saved_cursors.is_incremental(config) else None
 
+    def with_statement(self, statement: Statement) -> Cursor:
+        """Return these settings for the statement as its database reads it."""
+        other = copy.copy(self)
+        other.statement = statement
+        return other
+
     def start_of(self, rows: Iterable[Mapping[str, Any]]) -> Start:
         """Return where a query must start to return the rows of an earlier load again."""
         column, lowest, is_rowversion = self.column, None, False
@@ -121,6 +128,7 @@ class IncrementalLoad:
         self._saved = SavedCursor(step, values, call)
         self._settings = [cursor.column, cursor.since]
         self._column = cursor.column
+        self._fingerprint = ""
         self._now_ms = time.time_ns() // 1_000_000
         self._lower_bound: str | None = None
         self._highest: str | None = None
@@ -143,10 +151,14 @@ class IncrementalLoad:
                 f"it would never be read; remove {clause}, because a result may have any length"
             )
         bound = cursor.since
+        saved = await self._saved.read()
+        self._fingerprint = sql_cursors.fingerprint(
+            saved, cursor.statement.source, cursor.statement.fingerprint()
+        )
         state = sql_cursors.upgraded(
-            await self._saved.read(),
+            saved,
             settings=self._settings,
-            statement=cursor.statement.fingerprint(),
+            statement=self._fingerprint,
             minus_lookback=cursor.minus_lookback,
         )
         if state.get("value") is not None and self._accept(state):
@@ -187,10 +199,9 @@ class IncrementalLoad:
 
     def _accept(self, state: Mapping[str, Any]) -> bool:
         """Return whether a saved cursor applies to this load. If not, note the reason."""
-        fingerprint = self._cursor.statement.fingerprint()
         if state["settings"] != self._settings:
             reason = "`cursor` or `since` has changed"
-        elif state["statement"] != fingerprint:
+        elif state["statement"] != self._fingerprint:
             reason = "the statement has changed"
         elif is_future(state["value"], self._now_ms):
             reason = "it is in the future"
@@ -327,7 +338,7 @@ class IncrementalLoad:
             "settings": self._settings,
             "value": self._highest,
             "column": self._column,
-            "statement": self._cursor.statement.fingerprint(),
+            "statement": self._fingerprint,
             "floor": self._floor,
             "recent": dict(self._recent),
             "delivered": delivered,

@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from molecule.component.contract import CallContext
-from molecule.connector_base.sql.statement import Statement, without_terminator
+from molecule.connector_base.sql.statement import Statement
 from molecule.connector_base.support.pools import callers
 from molecule.connectors.sql.bulk import effect_ledger
 from molecule.connectors.sql.bulk.postgresql import description
@@ -53,7 +53,7 @@ _OWN_COLUMNS: Final = 2
 _WRITE: Final = """
     WITH "the written" AS (\n{sql}\n RETURNING 1) SELECT {is_current}, count(*) FROM "the written"
 """
-_BEFORE_PARENTHESIS: Final = re.compile(r'([\w$.]+|"|\*/)(?:\s|--[^\n]*\n)*+\(')
+_BEFORE_PARENTHESIS: Final = re.compile(r'([\w$.]+|")\s*\(')
 _HARMLESS: Final = frozenset({
     "all", "and", "any", "array", "array_agg", "as", "avg", "cast", "coalesce", "concat", "count",
     "date_trunc", "exists", "extract", "filter", "from", "greatest", "in", "join", "json_agg",
@@ -135,7 +135,7 @@ async def execute(
     exactly_once: bool,
 ) -> Written | None:
     """Run a write, or return None if the general path must run it."""
-    if not WITHOUT_RESULT.match(statement.source):
+    if not WITHOUT_RESULT.match(statement.text.bare):
         return None
     write = _Write(statement, values, exactly_once)
     outcome = await client.run_prepared(write, call)
@@ -187,7 +187,7 @@ class _Query:
             parameters,
             names,
             types,
-            not _HARMLESS.issuperset(_BEFORE_PARENTHESIS.findall(self.statement.source.lower())),
+            not _HARMLESS.issuperset(_BEFORE_PARENTHESIS.findall(self.statement.text.code.lower())),
         )
 
     async def run(
@@ -280,7 +280,7 @@ class _Write:
         return self.statement.source
 
     async def plan(self, session: Session) -> _WritePlan | None:
-        table = written_table(self.statement.source) or ""
+        table = written_table(self.statement.text) or ""
         if not all(map(is_identifier, table.split("."))):
             return None
         sql, parameters = await _with_casts(session, self.statement)
@@ -290,7 +290,7 @@ class _Write:
             return None
         is_current = current_check(len(parameters) + 1)
         prepared = await session.driver.prepare(_WRITE.format(is_current=is_current, sql=sql))
-        may_skip = not always_inserts(self.statement.source)
+        may_skip = not always_inserts(self.statement.text)
         return _WritePlan(prepared, parameters, interception, may_skip)
 
     async def run(self, session: Session, plan: _WritePlan) -> Written | None:
@@ -322,7 +322,7 @@ def _cast_sql(statement: Statement, types: _Types) -> str:
         name: f"CAST(CAST(${number} AS text) AS {type_.cast_target})"
         for number, (name, type_) in enumerate(types.items(), 1)
     }
-    return without_terminator(statement.substitute(casts.__getitem__))
+    return statement.trimmed().substitute(casts.__getitem__)
 
 
 def _texts(values: Mapping[str, Any], types: _Types) -> list[str | None] | None:

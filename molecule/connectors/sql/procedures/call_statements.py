@@ -13,7 +13,6 @@ from molecule.connectors.sql.bulk import effect_ledger
 from molecule.connectors.sql.bulk.table_writer import TableWriter
 from molecule.connectors.sql.bulk.writing import Written
 from molecule.connectors.sql.connector import Sql
-from molecule.connectors.sql.dialects import keyword_checks
 from molecule.connectors.sql.dialects.first_rows import column_names
 from molecule.connectors.sql.dialects.mysql import procedure_calls as mysql_calls
 from molecule.connectors.sql.dialects.mysql.dialect import Mysql
@@ -59,7 +58,7 @@ class CallStatement:
 
     def __init__(self, statement: Statement, *, exactly_once: bool) -> None:
         self._statement, self._exactly_once = statement, exactly_once
-        self.keyword = keyword_checks.first_keyword(statement.source)
+        self.keyword = statement.text.first_keyword
 
     def applies_to(self, client: Sql) -> bool:
         """Return whether `write` must run the statement. No other kind can commit."""

@@ -26,7 +26,7 @@ def select_columns(dialect: Dialect, source: str, types: FieldTypes) -> Statemen
         return f"{value} AS {quoted}"
 
     columns = ", ".join(map(selected, types))
-    return empty.rewritten(f"SELECT {columns} FROM {source} t")  # noqa: S608 - quoted names from the catalog
+    return Statement.of(f"SELECT {columns} FROM {source} t", dialect.syntax)  # noqa: S608 - quoted names from the catalog
 
 
 def within(dialect: Dialect, query: Statement, scope: Scope) -> Statement:
@@ -36,4 +36,4 @@ def within(dialect: Dialect, query: Statement, scope: Scope) -> Statement:
     column = f"t.{dialect.result_column(scope.field, Statement.of(''))}"
     values = ", ".join("NULL" if one is None else f"{one:d}" for one in scope.values)
     nulls = f" OR {column} IS NULL" if None in scope.values else ""
-    return query.rewritten(f"{query.source} WHERE {column} IN ({values}){nulls}")
+    return query.wrapped("", f" WHERE {column} IN ({values}){nulls}")

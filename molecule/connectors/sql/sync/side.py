@@ -55,6 +55,7 @@ from molecule.expression.names import Names
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.sync.links import RecordId, Values, WriteKind
+from molecule.support import sql_tokens
 
 if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection
@@ -419,9 +420,12 @@ def _child_side(child: StoredChildren) -> SqlSide:
 
 
 def _checked_condition(where: str) -> str:
-    try:
-        return Statement.of(f"(\n{where}\n)").render()
-    except InvalidConfig:
+    def is_condition(text: sql_tokens.SqlText) -> bool:
+        return ";" not in text.bare and not any(text.parameters())
+
+    condition = f"(\n{where}\n)"
+    if not any(map(is_condition, sql_tokens.readings(condition))):
         raise InvalidConfig(
             "where: must be one SQL condition, without a semicolon or `:name` parameters"
-        ) from None
+        )
+    return Statement.of(condition).render()

@@ -1,35 +1,32 @@
-"""Recognise the statements that start or end a transaction, which a step of its own cannot do."""
+"""Refuse the statements that start or end a transaction, which a step of its own cannot do."""
 
-import re
 from typing import Final
 
-from molecule.component.capabilities import CoreCapabilities
 from molecule.component.purposes import TransactionRole
 from molecule.connector_base.sql.statement import Statement
 from molecule.connectors.sql.dialects.base import statement_error
-from molecule.connectors.sql.dialects.keyword_checks import keywords
 
-_UNDOES: Final = re.compile(r"(?:ROLLBACK|ABORT|RELEASE) (?!PREPARED )")
-# Any other BEGIN starts a compound statement, which is complete in itself.
-_DELIMITS: Final = re.compile(
-    r"(?:BEGIN(?: (?:TRAN|TRANSACTION|WORK|DISTRIBUTED|DEFERRED|IMMEDIATE|EXCLUSIVE|ISOLATION|READ)"
-    r"|(?= $))|(?:START|SET|PREPARE) TRANSACTION|COMMIT(?! PREPARED )|END|SAVEPOINT|SAVE|XA) "
-)
+_HARMLESS: Final = ("", "COMMIT", "END")
+"""Every step before a COMMIT has committed, so an execution that reaches one has done its work."""
 
 
-def role_of(statement: Statement, *, is_query: bool = False) -> TransactionRole:
-    """Return how a step with this statement relates to a transaction."""
-    words = " ".join([*keywords(statement.source)[:2], ""])
-    if _UNDOES.match(words):
-        return TransactionRole.UNDOES
-    if _DELIMITS.match(words):
-        return TransactionRole.DELIMITS
+def role_of_query(statement: Statement) -> TransactionRole:
+    """Return whether a query may be part of a `transaction` block."""
     # In a block, no read-only session would stop a statement that commits implicitly.
-    is_unchecked = is_query and not statement.is_select
-    return TransactionRole.SEPARATE if is_unchecked else TransactionRole.JOINS
+    return TransactionRole.JOINS if statement.is_select else TransactionRole.SEPARATE
 
 
-def check_not_refused(step: CoreCapabilities) -> None:
-    """Fail a ROLLBACK or RELEASE that would leave committed rows behind."""
-    if step.refusal:
-        raise statement_error(step.refusal)
+def refusal(statement: Statement) -> str:
+    """Return why a step with this statement must not be deployed, or ""."""
+    if command := statement.text.transaction_command:
+        return (
+            f"statement: {command} cannot be a step, because each step or block commits by itself; "
+            "remove this step, and put the writes that belong together in a `transaction` block"
+        )
+    return statement.problem
+
+
+def check_runs(statement: Statement) -> None:
+    """Fail the step of a stored version that expects a transaction around other steps."""
+    if statement.text.transaction_command not in _HARMLESS:
+        raise statement_error(refusal(statement))

@@ -55,7 +55,7 @@ async def read(
 
     driver: Any = (await connection.get_raw_connection()).driver_connection
     numbers = count(1)
-    statement = statement.rewritten(f"{statement.body}\n")
+    statement = statement.wrapped("", "\n")
     bound = statement.substitute(lambda name: cast(name, f"${next(numbers)}"))
     prepared, modifiers = await postgresql_description.prepare(driver, bound)
     attributes = prepared.get_attributes()
@@ -69,8 +69,7 @@ async def read(
     ]
     if not layout:
         return
-    # `COPY` takes no parameters. A literal is safe only where the server has seen a parameter, and
-    # not, for example, inside a dollar-quoted string.
+    # `COPY` takes no parameters. A literal is safe only where the server has seen a parameter.
     takes_literals = len(prepared.get_parameters()) == len(statement.placeholders)
     if takes_literals and all(column.type_name in copy_text.CONVERTERS for column in layout):
         query = statement.substitute(lambda name: cast(name, _literal(texts[name])))

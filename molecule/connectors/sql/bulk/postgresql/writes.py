@@ -9,7 +9,7 @@ from functools import cache, partial
 from typing import Any, Final, NamedTuple, cast
 
 from molecule.component.batches.contract import blame_row, refuse_rows
-from molecule.connector_base.sql.statement import Statement, without_terminator
+from molecule.connector_base.sql.statement import Statement
 from molecule.connectors.sql.bulk import tables, versions
 from molecule.connectors.sql.bulk.postgresql import interleaved_loop, loops, statements
 from molecule.connectors.sql.bulk.postgresql.constraints import find_violations
@@ -323,7 +323,7 @@ class PostgresqlWriter(TableWriter):
         prepared = await driver.prepare(statement.substitute(casts.__getitem__), name="")
         values = texts.tuples() if casts else [()] * len(rows)
         self.counts.returned = tuple(column.name for column in prepared.get_attributes())
-        if written_table(statement.source) is None:
+        if written_table(statement.text) is None:
             await prepared.executemany(values)
         else:
             self.counts.add_missed(len(rows), await find_ineffective(driver, prepared, values))
@@ -359,8 +359,8 @@ class PostgresqlWriter(TableWriter):
         if not types:
             return None
         sent = Statements("", types, texts)
-        if WITHOUT_RESULT.match(statement.source):
-            body = without_terminator(statement.substitute(sent.casts.__getitem__))
+        if WITHOUT_RESULT.match(statement.text.bare):
+            body = statement.trimmed().substitute(sent.casts.__getitem__)
             body += f"\n;{loops.COUNT}"
         else:
             self.counts.is_known = False
@@ -434,7 +434,8 @@ class PostgresqlWriter(TableWriter):
             to_text = partial(parameter_text, name, type_=types[name])
             return Column(tables.converted_values(json_nulls.cells_of(column), to_text, refused))
 
-        given = TableRows(len(rows), rows.columns or {})
+        used = {name: column for name, column in (rows.columns or {}).items() if name in types}
+        given = TableRows(len(rows), used)
         texts = await tables.computed(len(rows), partial(given.converted, convert))
         if refused:
             raise refuse_rows(refused)

@@ -3,16 +3,15 @@
 import re
 from collections.abc import Iterator
 from enum import Enum, auto
-from itertools import islice
 from typing import Final
 
-_TOKEN: Final = re.compile(
-    r"""/\*M?!\d* | /\*.*?\*/ | (?:--\s|\#)[^\n]* | '(?:[^'\\]++|\\.)*+'
-    | (`(?:[^`]|``)*+` | "(?:[^"\\]++|\\.|"")*+" | [\w$\x80-\uffff]+ | [.,(])""",
-    re.DOTALL | re.VERBOSE,
-)
-"""Skips comments and strings, but not the code in a versioned comment."""
-_TOKENS_MAX: Final = 50_000
+from molecule.support import sql_tokens
+
+_VERSION_MARK: Final = re.compile(r"/\*M?!\d*")
+"""Starts a comment whose code the server runs."""
+_PART: Final = re.compile(r"`_*`|[\w$\x80-\uffff]+|[.,(]")
+"""A plain name may have any character beyond ASCII, even one that is no letter."""
+_LENGTH_MAX: Final = 250_000
 _WRITES: Final = frozenset(
     {"INSERT", "UPDATE", "DELETE", "REPLACE", "LOAD", "WITH", "SELECT", "DO", "CALL"}
 )
@@ -41,7 +40,7 @@ _Effects = Iterator[tuple[Effect, tuple[str, str]]]
 
 def identifiers(text: str) -> list[str]:
     """Return the names in a list or a qualified name."""
-    return [_unquote(each) for each in _TOKEN.findall(text) if each not in ("", ".", ",")]
+    return [_unquote(each) for each in _tokens(text) if each not in (".", ",")]
 
 
 def effects(text: str, database: str) -> _Effects:
@@ -79,9 +78,22 @@ def altered_table(text: str, database: str) -> tuple[str, str] | None:
     return _altered_table(parser)
 
 
+def _tokens(text: str) -> list[str]:
+    """Return the words and quoted names, and the signs that separate them."""
+    sql = sql_tokens.read_uncached(_VERSION_MARK.sub(" ", text[:_LENGTH_MAX]), "mysql")
+    outline = sql.replaced(
+        lambda token: (
+            " " * len(token.text)
+            if token.kind is not sql_tokens.Kind.NAME
+            else "`" + "_" * (len(token.text) - 2) + "`"
+        )
+    )
+    return [sql.source[slice(*match.span())] for match in _PART.finditer(outline)]
+
+
 class _Parser:
     def __init__(self, text: str, database: str) -> None:
-        self._tokens = [each[1] for each in islice(_TOKEN.finditer(text), _TOKENS_MAX) if each[1]]
+        self._tokens = _tokens(text)
         self._words = [each.upper() for each in self._tokens]
         self._database = database
         self._at = 0

@@ -7,7 +7,6 @@ creates its bookkeeping tables before it writes anything.
 
 import asyncio
 import hashlib
-import re
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Final
@@ -35,6 +34,7 @@ from molecule.connectors.sql.dialects.subqueries import Subquery
 from molecule.connectors.sql.dialects.typed_parameters import fit_parameters
 from molecule.connectors.sql.dialects.value_conversion import statement_values
 from molecule.model.settings.outbound_list import Destination
+from molecule.support import sql_tokens
 
 if TYPE_CHECKING:
     from sqlalchemy import TableClause
@@ -46,10 +46,7 @@ _SESSION: Final = (
     "SET time_zone = '+00:00', sql_mode = CONCAT(@@sql_mode, ',STRICT_ALL_TABLES'), "
     "@molecule_writer = '{writer}'"
 )
-_TRANSACTIONAL_STATEMENT: Final = re.compile(
-    r"(?:\s|--[^\n]*\n|/\*(?!M?!).*?\*/)*(?:INSERT|UPDATE|DELETE|REPLACE|SELECT|WITH)\b",
-    re.DOTALL | re.IGNORECASE,
-)
+_TRANSACTIONAL: Final = frozenset({"INSERT", "UPDATE", "DELETE", "REPLACE", "SELECT", "WITH"})
 _CLAIM: Final = f"""
     INSERT INTO {EFFECTS_TABLE} (effect_key)
     SELECT :key FROM dual WHERE NOT EXISTS (SELECT 1 FROM {ANSWERS_TABLE} WHERE false)
@@ -63,6 +60,11 @@ _RELEASE: Final = "DO RELEASE_ALL_LOCKS()"
 class Mysql(ServerDialect):
     """The `Dialect` for MariaDB and MySQL."""
 
+    syntax = "mysql"
+    other_escapes = (
+        "SELECT FIND_IN_SET('NO_BACKSLASH_ESCAPES', @@sql_mode)",
+        sql_tokens.NO_BACKSLASH_ESCAPES,
+    )
     extra = "mysql"
     key_type = "VARBINARY(1000)"
     """Binary, because string columns compare case-insensitively."""
@@ -271,11 +273,14 @@ class Mysql(ServerDialect):
 
     def subquery(self, statement: Statement) -> Subquery:
         """Repeat ORDER BY outside, because MariaDB ignores it in a subquery."""
-        return Subquery.with_outer_order(statement.body)
+        return Subquery.with_outer_order(statement.trimmed().text)
 
-    def check_statement(self, statement: str) -> None:
+    def check_statement(self, statement: Statement) -> None:
         """Reject statements such as DDL, which implicitly commit the whole transaction."""
-        if not _TRANSACTIONAL_STATEMENT.match(statement):
+        text = statement.text
+        leading = text.source[: len(text.bare) - len(text.bare.lstrip())]
+        # The server runs the code in a versioned comment.
+        if text.first_keyword not in _TRANSACTIONAL or "/*!" in leading or "/*M!" in leading:
             raise statement_error(
                 "the database would commit this statement implicitly, so a failed step "
                 "could not roll it back; use only INSERT, UPDATE, DELETE, REPLACE, "

@@ -11,6 +11,8 @@ from typing import TYPE_CHECKING, Any, Final
 
 from molecule.connector_base.sql.statement import Statement
 from molecule.connectors.sql.dialects.subqueries import top_level
+from molecule.support import sql_tokens
+from molecule.support.sql_tokens import Kind, SqlText
 
 if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection
@@ -19,8 +21,9 @@ _FLOAT: Final = 4
 _NO_SCALE: Final = 31
 _MODIFIER: Final = re.compile(r"ALL|DISTINCT(ROW)?|STRAIGHT_JOIN|SQL_\w+_(CACHE|RESULT)")
 _ALIASED: Final = re.compile(
-    r"(.*?[\w`)])\s+(?:AS\s+)?(?!END$)(\w+|`[^`]*`|'[^']*'|\"[^\"]*\")", re.DOTALL | re.IGNORECASE
+    r"(.*?[\w`)])\s+(?:AS\s+)?(?!END$)(\w+|[`'\"]+)", re.DOTALL | re.IGNORECASE
 )
+"""Matches an item in which each quoted token consists only of its quote mark."""
 
 
 async def widened(
@@ -37,8 +40,11 @@ async def widened(
     if not positions:
         return query, []
     sql = query.body
-    for items, end in reversed(list(_select_lists(sql))):
-        added = (f", ({_source(items, names, at)}\n) * 1e0 AS `float {at}`" for at in positions)
+    for items, end in reversed(list(_select_lists(query.trimmed().text))):
+        added = (
+            f", ({_source(items, names, at, query.dialect)}\n) * 1e0 AS `float {at}`"
+            for at in positions
+        )
         sql = f"{sql[:end]}{''.join(added)} {sql[end:]}"
     wider = query.rewritten(sql)
     is_valid = len(await _fields(connection, driver, wider, values)) == len(names) + len(positions)
@@ -51,7 +57,7 @@ async def _fields(
     """Return the columns of a query without reading rows, or nothing if the server refuses."""
     from sqlalchemy import exc, text
 
-    probe = query.rewritten(f"SELECT * FROM (\n{query.body}\n) q LIMIT 0")  # noqa: S608 - the process's own statement
+    probe = query.wrapped("SELECT * FROM (\n", "\n) q LIMIT 0")
     try:
         await connection.execute(text(probe.render()), values)
     except exc.DBAPIError as failure:
@@ -61,24 +67,24 @@ async def _fields(
     return tuple(driver.result_fields)
 
 
-def _select_lists(sql: str) -> Iterator[tuple[list[str], int]]:
+def _select_lists(text: SqlText) -> Iterator[tuple[list[str], int]]:
     """Yield the selected items and the offset of FROM, for each branch of a union."""
     items: list[str] | None = None
     start = end = 0
-    for token in top_level(sql):
-        word = token[0].upper()
+    for token in top_level(text):
+        word = token.text.upper()
         if word == "SELECT" or (items == [] and _MODIFIER.fullmatch(word)):
-            items, start = [], token.end()
+            items, start = [], token.end
         elif items is not None and word in (",", "FROM"):
-            items.append(sql[start:end].strip())
-            start = token.end()
+            items.append(text.source[start:end].strip())
+            start = token.end
             if word == "FROM":
-                yield items, token.start()
+                yield items, token.start
                 items = None
-        end = token.end()
+        end = token.end
 
 
-def _source(items: list[str], names: list[str], position: int) -> str:
+def _source(items: list[str], names: list[str], position: int, dialect: str) -> str:
     """Return the expression that gives a column of the result."""
     stars = [at for at, item in enumerate(items) if item.endswith("*")]
     from_end = len(items) - len(names) + position
@@ -89,5 +95,7 @@ def _source(items: list[str], names: list[str], position: int) -> str:
     else:
         table = items[stars[0]].removesuffix("*") if len(stars) == 1 else ""
         return f"{table}`{names[position].replace('`', '``')}`"
-    code = re.sub(r"^(\s*--[^\n]*\n)+", "", item)
-    return aliased[1] if (aliased := _ALIASED.fullmatch(code)) else code
+    outline = sql_tokens.read(item, dialect).replaced(
+        lambda token: (" " if token.kind is Kind.COMMENT else token.text[-1]) * len(token.text)
+    )
+    return item[: aliased.end(1)] if (aliased := _ALIASED.fullmatch(outline)) else item

@@ -115,7 +115,7 @@ class RepeatedStatement:
 
     def _script(self, rows: Iterable[Mapping[str, Any]]) -> list[str]:
         script, length = [], 0
-        body = self._statement.rewritten(self._statement.body)
+        body = self._statement.trimmed()
         with suppress(StepError):  # The row with an invalid value fails in its turn.
             for values in rows:
                 sql = self._filled(body, self._sent(values))

@@ -84,6 +84,7 @@ _COLUMNS: Final = """
 class Oracle(ServerDialect):
     """The `Dialect` for Oracle 12.2 and later."""
 
+    syntax = "oracle"
     extra = "oracle"
     key_type = "VARCHAR2(1000 CHAR)"
     text_type = "CLOB"
@@ -240,9 +241,7 @@ class Oracle(ServerDialect):
         limit: int | None = None,
     ) -> Result:
         """Run a statement without its final semicolon, which Oracle refuses."""
-        return await super().run_statement(
-            connection, statement.rewritten(statement.body), values, limit
-        )
+        return await super().run_statement(connection, statement.trimmed(), values, limit)
 
     async def insert_row(
         self, connection: "AsyncConnection", target: "TableClause", row: Any, wanted: Any
@@ -266,9 +265,9 @@ class Oracle(ServerDialect):
         exact = super().result_column(name, statement)
         return exact if exact in statement.source else to_catalog_name(exact)
 
-    def check_statement(self, statement: str) -> None:
+    def check_statement(self, statement: Statement) -> None:
         """Reject statements such as DDL, which implicitly commit the whole transaction."""
-        if keyword_checks.first_keyword(statement) not in ("INSERT", "UPDATE", "DELETE", "MERGE"):
+        if statement.text.first_keyword not in ("INSERT", "UPDATE", "DELETE", "MERGE"):
             raise statement_error(
                 "Oracle can roll back only INSERT, UPDATE, DELETE and MERGE if the step "
                 "fails; use `sql.query` to read and `sql.call` for procedures"

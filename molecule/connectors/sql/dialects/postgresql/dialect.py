@@ -38,6 +38,7 @@ from molecule.model.effect import Blame, ErrorClass
 from molecule.model.errors import StepError
 from molecule.model.settings.outbound_list import Destination
 from molecule.model.types.field_types import NOT_NULL, FieldTypes
+from molecule.support import sql_tokens
 
 if TYPE_CHECKING:
     from sqlalchemy import ColumnElement
@@ -115,6 +116,11 @@ _UNDECODABLE: Final = ("cannot decode type", "unhandled standard data type", "no
 class Postgresql(ServerDialect):
     """The `Dialect` for PostgreSQL."""
 
+    syntax = "postgres"
+    other_escapes = (
+        "SELECT current_setting('standard_conforming_strings') = 'off'",
+        sql_tokens.BACKSLASH_ESCAPES,
+    )
     has_static_columns = True
     key_type = "text"
     text_type = "text"
@@ -342,7 +348,7 @@ class Postgresql(ServerDialect):
 
     def can_join_keys(self, statement: Statement, /) -> bool:
         """Return False for a pattern match, which uses an index only if its pattern is constant."""
-        return not _PATTERN_MATCH.search(statement.source)
+        return not _PATTERN_MATCH.search(statement.text.code)
 
     async def join_keys(
         self,

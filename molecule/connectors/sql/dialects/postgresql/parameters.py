@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import orjson
 
-from molecule.connector_base.sql.statement import Statement, without_terminator
+from molecule.connector_base.sql.statement import Statement
 from molecule.connector_base.support.pools import callers
 from molecule.connectors.sql.bulk.postgresql import reads as postgresql_reads
 from molecule.connectors.sql.dialects import first_rows
@@ -59,18 +59,18 @@ async def run_statement(
 
     types = await parameter_types(connection, catalog, statement)
     types |= widened(statement, types, [values])
-    texts = {name: parameter_text(name, value, types[name]) for name, value in values.items()}
+    texts = {name: parameter_text(name, values[name], type_) for name, type_ in types.items()}
     sink = first_rows.sink_of(connection)
     if sink is not None and statement.is_select:
         await postgresql_reads.read(connection, statement, types, texts, sink)
         return first_rows.FirstRows((), ())
-    sql = statement.render(lambda name: types[name].cast(name))
+    sql = statement.trimmed().render(lambda name: types[name].cast(name))
     if sink is not None:
         await pipeline_of(connection).flush()  # A cursor needs a transaction that has started.
         return await first_rows.execute(connection, sql, texts, None)
     if limit is not None and statement.is_select:
         # A cursor would also limit the rows, but it rules out a parallel plan.
-        sql = f"SELECT * FROM (\n{without_terminator(sql)}\n) AS result LIMIT {limit}"  # noqa: S608 - the process's own statement
+        sql = f"SELECT * FROM (\n{sql}\n) AS result LIMIT {limit}"  # noqa: S608 - the process's own statement
     return await connection.execute(text(sql), texts)
 
 
@@ -126,12 +126,14 @@ def lateral_join(
     """Return a query with the rows of each key and its index as `column`, and its values."""
     aliases = {name: f'"molecule key {number}"' for number, name in enumerate(types)}
     elements = (f"json_array_elements_text(CAST(:{name} AS json))" for name in types)
-    query = statement.substitute(lambda name: f"CAST({aliases[name]} AS {types[name].cast_target})")
+    query = statement.trimmed().substitute(
+        lambda name: f"CAST({aliases[name]} AS {types[name].cast_target})"
+    )
     # OFFSET keeps the plan, and with it the order of the rows, that a single key has.
     sql = (
         f'SELECT "its place" - 1 AS {column}, q.* FROM ROWS FROM ({", ".join(elements)}) '  # noqa: S608 - the process's own statement
         f'WITH ORDINALITY AS "the keys"({", ".join(aliases.values())}, "its place"), '
-        f"LATERAL (SELECT * FROM (\n{without_terminator(query)}\n) q OFFSET 0) q"
+        f"LATERAL (SELECT * FROM (\n{query}\n) q OFFSET 0) q"
     )
     return statement.rewritten(sql), key_arrays(types, keys)
 

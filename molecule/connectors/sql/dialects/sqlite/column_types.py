@@ -5,12 +5,12 @@ counts only for values that have its form.
 """
 
 import asyncio
-import re
 from collections.abc import Sequence
 from contextlib import closing, suppress
 from typing import TYPE_CHECKING, Any, Final
 
 from molecule.model.types.field_types import CALCULATED, Family, have_form, parse
+from molecule.support import sql_tokens
 
 if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection
@@ -18,7 +18,6 @@ if TYPE_CHECKING:
 _SCHEMA: Final = "SELECT sql FROM sqlite_master WHERE sql LIKE 'CREATE TABLE%' OR type = 'view'"
 _CACHE: Final = "molecule_declared_types"
 _CACHED_MAX: Final = 256
-_PARAMETER: Final = re.compile(r"""("[^"]*"|'[^']*')|\?""")
 
 
 async def declared_types(connection: "AsyncConnection", sql: str) -> list[str]:
@@ -38,7 +37,8 @@ async def declared_types(connection: "AsyncConnection", sql: str) -> list[str]:
 def _view_types(schema: Sequence[str], sql: str) -> list[str]:
     import sqlite3
 
-    query = _PARAMETER.sub(lambda match: match[1] or "NULL", sql)
+    bare = sql_tokens.read(sql, "sqlite").bare if "?" in sql else sql
+    query = "".join("NULL" if code == "?" else own for own, code in zip(sql, bare, strict=True))
     with closing(sqlite3.connect(":memory:")) as copy, suppress(sqlite3.Error):
         for definition in schema:
             with suppress(sqlite3.Error):

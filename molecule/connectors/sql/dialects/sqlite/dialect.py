@@ -54,6 +54,7 @@ _OTHER_AFFINITY_PARTS: Final = (*_TEXT_TYPE_PARTS, "BLOB", "REAL", "FLOA", "DOUB
 class Sqlite(base.Dialect):
     """The `Dialect` for a SQLite file on the node."""
 
+    syntax = "sqlite"
     has_static_columns = True
     key_type = "TEXT"
     text_type = "TEXT"

@@ -29,6 +29,7 @@ from sqlalchemy.util import await_only
 from molecule.connectors.sql.dialects import keyword_checks
 from molecule.connectors.sql.dialects.sqlserver import errors
 from molecule.connectors.sql.dialects.sqlserver.write_batches import OUTCOME
+from molecule.support import sql_tokens
 
 _PAGE_ROWS: Final = 1_000
 _COUNT_COLUMN: Final = "molecule_row_count"
@@ -77,7 +78,7 @@ class Cursor:
         await self._connection.run(self._raw.close)
 
     def _execute(self, statement: str, *values: Any) -> None:
-        is_write = keyword_checks.changes_rows(statement)
+        is_write = keyword_checks.changes_rows(sql_tokens.read(statement, "tsql"))
         self._raw.execute(statement + _COUNT if is_write else statement, *values)
         self._read_results()
 

@@ -67,6 +67,7 @@ _LACKS_DATABASE: Final = """
 class SqlServer(ServerDialect):
     """The `Dialect` for Microsoft SQL Server 2016 and later, and Azure SQL."""
 
+    syntax = "tsql"
     extra = "sqlserver"
     key_type = "NVARCHAR(800) COLLATE Latin1_General_100_BIN2"
     text_type = "NVARCHAR(MAX)"
@@ -224,9 +225,9 @@ class SqlServer(ServerDialect):
 
     def subquery(self, statement: Statement) -> Subquery:
         """Return the query without the clauses that a subquery may not have."""
-        return Subquery.for_sqlserver(statement.body)
+        return Subquery.for_sqlserver(statement.trimmed().text)
 
-    def check_statement(self, statement: str) -> None:
+    def check_statement(self, statement: Statement) -> None:
         """Reject statements that end the transaction. DDL is transactional and is allowed."""
-        if {"COMMIT", "ROLLBACK"}.intersection(keyword_checks.keywords(statement)):
+        if {"COMMIT", "ROLLBACK"}.intersection(statement.text.keywords()):
             raise statement_error("the statement must not contain COMMIT or ROLLBACK")
