@@ -20,6 +20,7 @@ from molecule.model.codec import lossless_json
 from molecule.model.errors import InvalidInput, StepError
 from molecule.rehearsal import case_files, expectation, suite
 from molecule.rehearsal.case_files import Case
+from molecule.rehearsal.input_inspection import InputInspection
 from molecule.rehearsal.mock_targets import MissingAnswer, readable
 from molecule.rehearsal.simulated_execution import EndlessExecution, RunResult
 from molecule.rehearsal.simulation_dependencies import LocalExecutor
@@ -40,6 +41,7 @@ _NOTHING_RAN: Final[Mapping[str, Any]] = {
     "truncated": False,
     "answer": None,
     "assumed": [],
+    "warnings": [],
     "steps": {},
 }
 
@@ -117,9 +119,15 @@ class DraftRun:
         targets: simulation.PinnedTargets | None = None,
     ) -> dict[str, Any]:
         """Run to the end, or until the step at the path `until` completes."""
-        recorder = StepRecorder(until)
+        recorder, inspection = StepRecorder(until), InputInspection(self.process.definition)
         prepared = simulation.prepare(
-            self.process, self.case, self.task.limits, local, observer=recorder, targets=targets
+            self.process,
+            self.case,
+            self.task.limits,
+            local,
+            observer=recorder,
+            inspect=inspection.collect,
+            targets=targets,
         )
         execution = prepared.execution
         details: dict[str, Any] = {}
@@ -145,7 +153,7 @@ class DraftRun:
             message = f"the input was rejected: {error.message}"
             details["error"] = {"code": error.error_code, "message": message, "step": ""}
         assumed = sorted(prepared.approvers.agreed)
-        details |= {"assumed": assumed, "steps": recorder.view()}
+        details |= {"assumed": assumed, "steps": recorder.view(), "warnings": inspection.warnings()}
         return {**_NOTHING_RAN, **self._outcome(result, recorder), **details}
 
     def _outcome(self, result: RunResult, recorder: StepRecorder) -> dict[str, Any]:

@@ -21,7 +21,12 @@ from molecule.definition.process.model import StepNode
 from molecule.definition.resources.build_results import RunnableProcess
 from molecule.engine.protocol.events import Outcome
 from molecule.engine.protocol.failures import Failure
-from molecule.engine.protocol.instructions import PerformRequest, PrepareRequests, RunStep
+from molecule.engine.protocol.instructions import (
+    InspectInput,
+    PerformRequest,
+    PrepareRequests,
+    RunStep,
+)
 from molecule.engine.state.run_state import StepObserver
 from molecule.model.types.field_types import FieldTypes
 from molecule.rehearsal.case_files import Case
@@ -88,6 +93,7 @@ def prepare(
     local: LocalExecutor,
     *,
     observer: StepObserver | None = None,
+    inspect: InspectInput | None = None,
     assume: bool = False,
     targets: PinnedTargets | None = None,
 ) -> Simulation:
@@ -96,7 +102,9 @@ def prepare(
     approvers = MockApprovers(case.answers, {}, targets.responses, agree=True)
     cluster = InMemoryCluster(EXECUTION_ID, process.environment.name, at_ms=case.at_ms)
     world = Surroundings(targets, approvers, cluster, local)
-    execution = SimulatedExecution(process, case, limits, world=world, observer=observer)
+    execution = SimulatedExecution(
+        process, case, limits, world=world, observer=observer, inspect=inspect
+    )
     return Simulation(execution, targets, approvers)
 
 

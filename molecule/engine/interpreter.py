@@ -65,7 +65,7 @@ from molecule.engine.protocol.events import (
     TimerFired,
 )
 from molecule.engine.protocol.failures import Failure
-from molecule.engine.protocol.instructions import Instruction, StartTimer
+from molecule.engine.protocol.instructions import InspectInput, Instruction, StartTimer
 from molecule.engine.recovery import row_identity
 from molecule.engine.state.execution_variables import ExecutionVariables, Phase
 from molecule.engine.state.frames import (
@@ -120,9 +120,10 @@ class Interpreter:
         facts: ExecutionFacts,
         limits: Limits,
         observer: StepObserver | None = None,
+        inspect: InspectInput | None = None,
     ) -> None:
         self._run = Run(process, facts, limits, step_accounting.on_completed)
-        self._run.observer = observer
+        self._run.observer, self._run.inspect = observer, inspect
         self._committer = Committer()
         self._suspension: Suspension | None = None
 

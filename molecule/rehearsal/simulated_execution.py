@@ -44,6 +44,7 @@ from molecule.engine.protocol.instructions import (
     ContinueWithBatches,
     FailedDocument,
     Finish,
+    InspectInput,
     MemberObserver,
     PerformRequest,
     PrepareRequests,
@@ -143,6 +144,7 @@ class SimulatedExecution:
         world: Surroundings,
         crash: Crash | None = None,
         observer: StepObserver | None = None,
+        inspect: InspectInput | None = None,
         batch_rows: int | None = None,
     ) -> None:
         # On batches, such an operation sends no request that a mock could respond to.
@@ -163,7 +165,7 @@ class SimulatedExecution:
         if batch_rows is not None:
             limits = limits.model_copy(update={"batch_rows": batch_rows})
         self._uploads: list[SpilledBytes] = []
-        self._observer = observer
+        self._observer, self._inspect = observer, inspect
         self._process, self._limits, self._crash = process, limits, crash
         self._began_ms = self._now_ms = case.at_ms
         properties = {TRIGGER_PROPERTY: case.trigger} if case.trigger is not None else {}
@@ -305,7 +307,9 @@ class SimulatedExecution:
             self._lists.close()
 
     async def _interpret(self) -> Finish:
-        interpreter = Interpreter(self._process, self._facts, self._limits, self._observer)
+        interpreter = Interpreter(
+            self._process, self._facts, self._limits, self._observer, self._inspect
+        )
         self._waiting.clear()
         self._timers.clear()
         event: Event = await self._started()

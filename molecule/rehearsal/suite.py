@@ -22,12 +22,14 @@ from molecule.definition.resources.build_results import (
 )
 from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.safe_yaml import load
+from molecule.engine.protocol.instructions import InspectInput
 from molecule.model.document import Document
 from molecule.model.errors import Finding, StepError
 from molecule.model.naming.ids import DocumentId, ProcessName, VersionId
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.rehearsal import expectation
 from molecule.rehearsal.case_files import Case, Crash, display_name, read_cases, steps_by_name
+from molecule.rehearsal.input_inspection import InputInspection
 from molecule.rehearsal.mock_targets import MissingAnswer, Responses
 from molecule.rehearsal.simulated_execution import EndlessExecution, RunResult, SimulatedExecution
 from molecule.rehearsal.simulation_dependencies import InlineExecutor, LocalExecutor, for_test_case
@@ -51,7 +53,7 @@ class Result:
     crashes: int = 0
     """The number of crash points that were tested."""
     warnings: tuple[str, ...] = ()
-    """The warnings in the timeline of the run. They do not fail the case."""
+    """The warnings of the run and of the inspection of its inputs. They do not fail the case."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -121,7 +123,8 @@ class CaseRunner:
 
     async def result(self, *, crash_everywhere: bool) -> Result:
         """Run the test case, and compare the outcome with its expectations."""
-        outcome = await self._run_once(self.case.crash)
+        inspection = InputInspection(self._definition)
+        outcome = await self._run_once(self.case.crash, inspect=inspection.collect)
         if isinstance(outcome, str):
             return self._result((outcome,))
         result = await self._compare(outcome, crash_everywhere=crash_everywhere)
@@ -131,7 +134,9 @@ class CaseRunner:
             for line in note.detail.splitlines()
             if line.startswith(_WARNING)
         )
-        return replace(result, warnings=tuple(dict.fromkeys(warnings)))
+        # The inspection has the better hint for a field that the timeline names too.
+        by_problem = {one.partition(";")[0]: one for one in (*warnings, *inspection.warnings())}
+        return replace(result, warnings=tuple(by_problem.values()))
 
     async def _compare(self, outcome: RunResult, *, crash_everywhere: bool) -> Result:
         case, steps = self.case, steps_by_name(self._definition)
@@ -178,7 +183,11 @@ class CaseRunner:
         return expectation.crash_difference(baseline, outcome, steps)
 
     async def _run_once(
-        self, crash: Crash | None, before: Responses = _NO_RESPONSES
+        self,
+        crash: Crash | None,
+        before: Responses = _NO_RESPONSES,
+        *,
+        inspect: InspectInput | None = None,
     ) -> RunResult | str:
         """Run the test case once, and return its result or a message if it could not finish."""
         process = self._process()
@@ -192,6 +201,7 @@ class CaseRunner:
                 world=world,
                 crash=crash,
                 observer=observer,
+                inspect=inspect,
                 batch_rows=batch_rows,
             ).run()
 

@@ -132,6 +132,9 @@ class DraftRun(Shape):
     truncated: bool = Field(description="Whether a list was cut at 100 items or for its size.")
     answer: RunAnswer | None
     assumed: list[str] = Field(description="Approval steps that got their first choice.")
+    warnings: list[str] = Field(
+        default_factory=list, description="The fields that a step reads and its input lacks."
+    )
     steps: dict[str, RunStep] = Field(description="The steps that were reached, by path.")
 
 

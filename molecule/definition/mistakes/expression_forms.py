@@ -60,7 +60,7 @@ def is_local_date(text: str) -> bool:
 def mistakes(source: str, setting: Setting) -> Iterator[Mistake]:
     """Yield the mistakes in one expression of a setting."""
     tree = source_tree.parse_completely(source)
-    if setting.use in (Use.KEY, Use.ORDER) and bare(tree).form is Form.STRING:
+    if setting.use is Use.KEY and bare(tree).form is Form.STRING:
         name = quoted_name(bare(tree).text)
         what = f"{source.strip()} is a string, so the key is the same for every document"
         yield Mistake(WarningCode.CONSTANT_KEY, what, f"write {name} to read the field")

@@ -30,10 +30,6 @@ class Mistake(NamedTuple):
     code: WarningCode
     what: str
     hint: str
-    is_likely: bool = True
-    """False if an optional field that these documents lack would look the same."""
-    absent: tuple[str, ...] = ()
-    """The path of the field, if the mistake is that the documents lack it."""
 
 
 class Use(Enum):
@@ -43,11 +39,7 @@ class Use(Enum):
     FIELD = auto()
     """The result becomes a field of a document or of a request."""
     KEY = auto()
-    """The result must tell documents apart."""
-    ORDER = auto()
-    """Documents are sorted by the result, according to its own type."""
-    EXTREME = auto()
-    """The least or the greatest result is selected, and numeric strings compare by value."""
+    """The result must tell documents apart, or order them."""
 
 
 class Setting(NamedTuple):
@@ -73,10 +65,6 @@ class Setting(NamedTuple):
         """Whether a literal that equals a field's name was probably meant to read that field."""
         is_listed = self.keys[0] == "query" and isinstance(self.keys[-1], int)
         return not (is_listed or _NAMES_FIELD.fullmatch(self.name))
-
-    def reads_items_of(self, value: object) -> bool:
-        """Return whether the setting is evaluated for each item, as for the rows of a write."""
-        return self.keys[0] == "values" and isinstance(value, list)
 
 
 def of_step(step: StepNode) -> Iterator[Setting]:
@@ -117,8 +105,6 @@ def _input_settings(step: StepNode) -> set[str]:
 def _use(step: StepNode, name: str, value: object) -> Use:
     if isinstance(value, Template) or (step.capabilities.maps_fields and name == "to"):
         return Use.FIELD
-    if step.capabilities.purpose is Purpose.SUMMARISE and name in ("min", "max"):
-        return Use.EXTREME
     is_keyed = step.capabilities.claims_keys or step.capabilities.compares_baseline
     selects = step.spec.per == "list" and step.spec.keeps
     return Use.KEY if (is_keyed or selects) and name in ("key", "by") else Use.OTHER
@@ -135,7 +121,7 @@ def _in(value: object, keys: Keys, use: Use) -> Iterator[Setting]:
         case Template():
             yield from _in(value.shape, keys, use)
         case SortKey():
-            yield Setting((*keys, "by"), value.expression, Use.KEY if value.kind else Use.ORDER)
+            yield Setting((*keys, "by"), value.expression, Use.KEY)
         case (str(), Expression() as rule):
             yield Setting((*keys, "that"), rule)
         case dict():

@@ -68,9 +68,5 @@ class FieldChecks:
     by_step: Mapping[str, FieldCheck] | None = None
     after_discards: Mapping[str, Mapping[str, str]] | None = None
     """For each step that discards its result, the fields that later steps read, and by whom."""
-    inspectors: dict[str, tuple[Any, int]] = field(default_factory=dict)
-    """The `Inspector` of each step that is still inspected, and its remaining allowance."""
     reply_inspectors: dict[str, tuple[Any, int]] = field(default_factory=dict)
     """The `ReplyInspector` of each step, and its remaining allowance."""
-    inspected: set[str] = field(default_factory=set)
-    """The steps whose inspection has ended."""

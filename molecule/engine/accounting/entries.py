@@ -87,6 +87,12 @@ def parts(run: Run, items: Sequence[Document]) -> Iterator[Rows | list[Document]
             yield list(group)
 
 
+def each_document(run: Run, items: Sequence[Document]) -> Iterator[Document]:
+    """Yield each row of a list as a document."""
+    for part in parts(run, items):
+        yield from part.documents() if isinstance(part, Rows) else part
+
+
 def ids_of(part: Rows | list[Document]) -> IdList:
     """Return the ids of one of `parts`."""
     return IdList.of_rows(part) if isinstance(part, Rows) else IdList.of([one.id for one in part])

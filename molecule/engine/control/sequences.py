@@ -9,10 +9,10 @@ and `undo`.
 from functools import partial
 
 from molecule.component.data_flow import Records
+from molecule.engine.accounting import entries
 from molecule.engine.control import blocks, step_runner, streaming
-from molecule.engine.flow import empty_lists, located_rows, variable_access
+from molecule.engine.flow import empty_lists, located_rows, step_contexts, variable_access
 from molecule.engine.flow.completeness import (
-    input_inspection,
     missing_fields,
     omitted_lists,
     undelivered_rows,
@@ -103,8 +103,9 @@ def advance(run: Run, sequence: Sequence) -> None:
     if check is not None and (failure := missing_fields.check_input(run, sequence, check)):
         run.fail_step(sequence, failure)
         return
-    if node.path not in run.process.definition.field_checks.inspected:
-        input_inspection.inspect(run, sequence, node)
+    if run.inspect is not None:
+        names_of = step_contexts.NameResolver(run, sequence).names
+        run.inspect(node, entries.each_document(run, sequence.documents.items), names_of)
     if run.process.definition.retries_bodies:
         if failure := body_retries.check_combined_list(run, sequence, node):
             run.fail_step(sequence, failure)

@@ -7,7 +7,6 @@ from typing import Any
 from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.definition.analysis import step_roles
 from molecule.engine.flow import step_contexts
-from molecule.engine.flow.completeness import input_inspection
 from molecule.engine.protocol.instructions import BlockInput, WriteFacts
 from molecule.engine.state.frames import Effects, Paused
 from molecule.engine.state.run_state import Run
@@ -21,8 +20,7 @@ def block_input(run: Run, frame: Effects) -> BlockInput:
     """Return what the steps inside the current request need to run."""
     names_of = step_contexts.NameResolver(run, frame.sequence).names
     document = frame.sequence.documents[frame.next]
-    inspect = input_inspection.of_members(run, frame.node)
-    return BlockInput(document, names_of, run.process.tables, inspect=inspect)
+    return BlockInput(document, names_of, run.process.tables, inspect=run.inspect)
 
 
 def describe(run: Run, frame: Effects, later: Document | None = None) -> WriteFacts | None:

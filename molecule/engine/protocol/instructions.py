@@ -355,8 +355,8 @@ class MemberObserver(Protocol):
         ...
 
 
-InspectMember = Callable[[StepNode, list[Document], Callable[[Document], Names]], None]
-"""Reports the mistakes that the input of a nested step reveals."""
+type InspectInput = Callable[[StepNode, Iterable[Document], Callable[[Document], Names]], None]
+"""Receives the input of each step of a test or a draft run, and the variables of its documents."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -367,7 +367,7 @@ class BlockInput:
     names_of: Callable[[Document], Names]
     tables: Mapping[str, Table]
     observer: MemberObserver | None = field(default=None, kw_only=True)
-    inspect: InspectMember | None = field(default=None, kw_only=True)
+    inspect: InspectInput | None = field(default=None, kw_only=True)
 
 
 @dataclass(frozen=True, slots=True)

@@ -28,6 +28,7 @@ from molecule.engine.protocol.instructions import (
     Call,
     Confirmed,
     FailedDocument,
+    InspectInput,
     Instruction,
     StartTimer,
     StepNote,
@@ -236,6 +237,7 @@ class Run:
     """Whether an earlier owner may have sent requests after its last checkpoint."""
     parent_context = ParentContext()
     observer: StepObserver | None = None
+    inspect: InspectInput | None = None
     intent_group: IntentGroup | None = None
     refusals: Mapping[EffectKey, Refusal] | None = None
     """The refused intents of the latest commit."""

@@ -97,9 +97,7 @@ class WriteGuard:
         facts, plan = item.facts, self._plans.writes.get(item.step.path)
         if facts and not plan and (given := item.block):
             guard = partial(self.perform, opened=opened)
-            block = GuardedBlock(
-                given.document, given.names_of, given.tables, inspect=given.inspect, guard=guard
-            )
+            block = GuardedBlock(given.document, given.names_of, given.tables, guard=guard)
             event = block.end(await self._send(replace(item, block=block), opened))
             self._has_failed |= isinstance(event, RequestFailed)
             return event

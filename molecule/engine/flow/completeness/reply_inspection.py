@@ -1,6 +1,6 @@
 """Inspect the first replies of each step for signs of a wrong result, and report them.
 
-As with a step's inputs, each worker stops once the replies have used up an allowance.
+Each worker stops once the replies have used up an allowance.
 
 Invariant: an inspection changes no document, and fails no execution.
 """
@@ -10,8 +10,8 @@ from typing import Any, Final
 from molecule.component.contract import Reply, Request
 from molecule.definition.mistakes.replies import ReplyInspector
 from molecule.definition.process.model import StepNode
-from molecule.engine.flow.completeness import input_inspection
 from molecule.engine.state.run_state import Run
+from molecule.model.records import field_counts
 
 _ALLOWANCE: Final = 1_000
 _CLEAN_REPLY_COST: Final = 5
@@ -33,6 +33,8 @@ def inspect(run: Run, step: StepNode, request: Request | None, reply: Reply, giv
         mistakes = list(inspector.mistakes(request, reply, given))
     except _CONTAINED:
         mistakes, allowance = [], 0
-    if mistakes:
-        input_inspection.report(run, step, mistakes, step)
+    for code, what, hint in mistakes:
+        run.warnings[step.path] = f"warning: {what}; {hint}"
+        text = f"in step {step.path}, {what}; {hint} [{code}]"
+        run.ledger.count(step.path, field_counts.mistake_name(text, ""))
     inspectors[step.path] = inspector, allowance - (1 if mistakes else _CLEAN_REPLY_COST)

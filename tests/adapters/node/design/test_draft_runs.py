@@ -45,6 +45,16 @@ async def test_a_run_lists_effects_and_samples_each_step(api):
     assert [effect["sent"]["line"] for effect in result["effects"]] == list(range(12))
 
 
+async def test_a_run_names_a_misspelt_field(api):
+    await api.site.apply_files(DEPLOYED)
+    misspelt = {"processes/orders.yaml": ORDERS.replace("path: lines}", "path: liens}")}
+
+    assert (await run(api, answers=ANSWERS))["warnings"] == []
+    assert (await run(api, answers=ANSWERS, files=misspelt))["warnings"] == [
+        "step lines: no input document has the field `liens`; did you mean `lines`?"
+    ]
+
+
 TRANSACTION = """\
 molecule: 2
 process: a

@@ -282,7 +282,7 @@ def test_a_field_that_every_row_lacks_is_reported_with_the_nearest_header(batch_
     step = "map, to: {price: $number(unit_price), late: late, note: 'note ?? 0'}"
     execution, _ = run([step], rows, batch_rows)
     assert [note.detail for note in execution.kept.notes] == [
-        "warning: no input document has the field `unit_price`; did you mean `Unit Price`?"
+        "warning: no input document has the field `unit_price`; the nearest is `Unit Price`"
     ]
 
 

@@ -7,8 +7,6 @@ The processes are our own.
 from typing import NamedTuple
 
 N8N = "https://www.rotecodefraktion.de/en/blog/n8n-04-nodes-expressions/"
-N8N_TYPES = "https://github.com/n8n-io/n8n/issues/2616"
-N8N_NUMBER = "https://github.com/n8n-io/n8n/issues/9493"
 N8N_JAVASCRIPT = "https://github.com/n8n-io/n8n/issues/12237"
 BOOMI = "https://community.boomi.com/docs/DOC-1285"
 STEP_FUNCTIONS = "https://github.com/localstack/localstack/pull/11906"
@@ -16,10 +14,6 @@ JSON_PATH = "https://docs.aws.amazon.com/step-functions/latest/dg/amazon-states-
 OPERATORS = "https://docs.anyreach.ai/workflows/expressions/jsonata-cookbook"
 NO_MATCH = "https://support.fuuz.com/portal/en/kb/articles/jsonata-tutorial"
 MISSING = "https://github.com/jsonata-js/jsonata/issues/476"
-EXISTS = "https://github.com/jsonata-js/jsonata/pull/12"
-SINGLETON = "https://github.com/jsonata-js/jsonata/issues/330"
-FILTERED = "https://github.com/jsonata-js/jsonata/issues/218"
-POSITION = "https://github.com/jsonata-js/jsonata/issues/596"
 LENGTH = "https://github.com/SoftCreatR/JSONPath/issues/68"
 PICTURES = "https://github.com/jsonata-js/jsonata/issues/656"
 MINUTES = "https://github.com/Unitech/pm2/pull/540"
@@ -147,7 +141,6 @@ MISTAKES = {
     "compared field in quotes": Mistake(
         HABIT, IF, '"status" = "paid"', 'status = "paid"', "backticks"
     ),
-    "mapped field in quotes": Mistake(HABIT, VALUE, '"Order Date"', "`Order Date`", "`Order Date`"),
     "key in quotes": Mistake(
         HABIT, "- {id: d, type: distinct, key: @@}", "'\"id\"'", "id", "same for every"
     ),
@@ -166,7 +159,6 @@ MISTAKES = {
     "True": Mistake(HABIT, IF, "(id > 1) = True", "(id > 1) = true", "true"),
     "undefined": Mistake(MISSING, IF, "coupon != undefined", "$exists(coupon)", "$exists"),
     "+ on a string": Mistake(OPERATORS, VALUE, '"Hello " + name', '"Hello " & name', "&"),
-    "+ on string fields": Mistake(OPERATORS, VALUE, "name + status", "name & status", "&"),
     "& for and": Mistake(
         HABIT, IF, 'status = "paid" & id = 1', 'status = "paid" and id = 1', "and"
     ),
@@ -190,13 +182,6 @@ MISTAKES = {
     "in with parentheses": Mistake(
         HABIT, IF, 'status in ("paid", "new")', 'status in ["paid", "new"]', "in ["
     ),
-    "in for a substring": Mistake(
-        HABIT,
-        IF,
-        '"example" in customer.email',
-        '$contains(customer.email, "example")',
-        "$contains",
-    ),
     "JavaScript method": Mistake(
         N8N_JAVASCRIPT, VALUE, "name.toUpperCase()", "$uppercase(name)", "$uppercase"
     ),
@@ -217,21 +202,11 @@ MISTAKES = {
     "minutes for the month": Mistake(
         MINUTES, VALUE, '$now("[Y0001]-[m01]-[D01]")', '$now("[Y0001]-[M01]-[D01]")', "[M01]"
     ),
-    "seconds for milliseconds": Mistake(
-        EPOCH, VALUE, "$fromMillis(created)", "$fromMillis(created * 1000)", "1000"
-    ),
     # Names of fields
     "hyphen": Mistake(OPERATORS, VALUE, "ship-to", "`ship-to`", "`ship-to`"),
     "space": Mistake(OPERATORS, VALUE, "Order Date", "`Order Date`", "backticks"),
     "wrong case": Mistake(NO_MATCH, VALUE, "Name", "name", "`name`"),
     "typo": Mistake(NO_MATCH, IF, 'stauts = "paid"', 'status = "paid"', "`status`"),
-    "typo in a function's parameter": Mistake(
-        NO_MATCH,
-        VALUE,
-        "$sum($map(lines, function($l) { $l.pirce }))",
-        "$sum(lines.price)",
-        "price",
-    ),
     "level left out": Mistake(NO_MATCH, VALUE, "email", "customer.email", "customer.email"),
     "level of a response left out": Mistake(
         NO_MATCH, INTO + VALUE, "found.tier", "found.data.tier", "found.data.tier"
@@ -258,11 +233,6 @@ MISTAKES = {
         HABIT, TO, "buyer.name: name", "buyer: {name: name}", "buyer: {name"
     ),
     # Types and missing values
-    "string = boolean": Mistake(N8N_TYPES, IF, "vip = true", 'vip = "Y"', '"Y"'),
-    "digits compared as text": Mistake(N8N_NUMBER, IF, 'qty > "9"', "qty > 9", "$number(qty)"),
-    "digits sorted as text": Mistake(
-        N8N_NUMBER, SORT, "qty", "{by: qty, as: number}", "as: number"
-    ),
     "dates compared as text": Mistake(
         HABIT,
         IF,
@@ -270,53 +240,14 @@ MISTAKES = {
         '$parse_date(`Order Date`, "[D01].[M01].[Y0001]") > "2026-01-15"',
         "$parse_date",
     ),
-    '"false" as a condition': Mistake(
-        HABIT, VALUE, "active ? 1 : 0", 'active = "true" ? 1 : 0', "counts as true"
-    ),
     "string as a whole condition": Mistake(HABIT, IF, "name", 'name != ""', "compare the value"),
-    "value's case": Mistake(HABIT, IF, 'status = "Paid"', 'status = "paid"', "$lowercase"),
-    '!= "" on null': Mistake(HABIT, IF, 'note != ""', "note != null", "null"),
     # Lists
-    "list of one item": Mistake(SINGLETON, TO, "skus: lines.sku", '"skus[]": lines.sku', "skus[]"),
-    "objects of one item": Mistake(
-        SINGLETON, TO, "rows: 'lines.{\"s\": sku}'", '"rows[]": \'lines.{"s": sku}\'', "rows[]"
-    ),
-    "filtered list in a body": Mistake(
-        FILTERED, BODY, '{s: "${lines[price > 1]}"}', '{s: "${$list(lines[price > 1])}"}', "$list("
-    ),
-    "list = value": Mistake(HABIT, IF, 'tags = "vip"', '"vip" in tags', '"vip" in tags'),
-    "split left out": Mistake(
-        HABIT, GET % ", query: {of: '${name}'}" + IF, "items.n = 1", "1 in items.n", "split"
-    ),
-    "sum of one document": Mistake(HABIT, VALUE, "$sum(total)", "$sum(lines.price)", "aggregate"),
-    "count of a string": Mistake(HABIT, VALUE, "$count(name)", "$length(name)", "$length"),
-    "list of objects searched for a value": Mistake(
-        HABIT, IF, '"A" in lines', '"A" in lines.sku', "objects"
-    ),
-    "object = value": Mistake(HABIT, IF, 'customer = "Ada"', 'name = "Ada"', "object"),
-    "list in a string": Mistake(
-        HABIT, VALUE, '"Tags: " & tags', '"Tags: " & $join(tags, ", ")', "$join"
-    ),
-    "empty list = null": Mistake(HABIT, IF, "parts != null", "$count(parts) > 0", "$count"),
-    "$exists on an empty list": Mistake(
-        EXISTS, IF, "$exists(parts)", "$count(parts) > 0", "$count"
-    ),
-    "first item as [1]": Mistake(JSON_PATH, VALUE, "lines[1].sku", "lines[0].sku", "[0]"),
-    "number as a predicate": Mistake(
-        POSITION, VALUE, "$count(lines[price])", "$count(lines[price > 0])", "position"
-    ),
-    "product of two lists": Mistake(
-        HABIT, VALUE, "$sum(lines.price * lines.price)", "$sum(lines.(price * price))", ".("
-    ),
-    "response that is a list": Mistake(
-        HABIT, "- {id: l, type: map, to: lines}\n" + VALUE, "sku", "$[0].sku", "split"
-    ),
     "field that an aggregate dropped": Mistake(
         HABIT,
         "- {id: g, type: aggregate, count: n}\n" + TO,
         "name: name",
         "name: n",
-        "step g outputs only",
+        "step g drops it",
     ),
     "properties that nothing reads": Mistake(
         N8N,
@@ -325,17 +256,7 @@ MISTAKES = {
         "map, merge: true, to",
         "merge: true",
     ),
-    "route's case": Mistake(
-        HABIT,
-        "- {id: r, type: route, by: status, paths: {done: {is: @@, steps: [{id: s, type: stop}]}}}",
-        "Paid",
-        "paid",
-        "case",
-    ),
     # Functions and formats
-    "sum with a missing field": Mistake(
-        MISSING, VALUE, "total + fee", "total + (fee ?? 0)", "?? 0"
-    ),
     "and before or": Mistake(
         HABIT,
         IF,
@@ -343,23 +264,10 @@ MISTAKES = {
         '(status = "a" or status = "b") and id > 1',
         "parentheses",
     ),
-    "end of a substring": Mistake(
-        N8N_JAVASCRIPT, VALUE, "$substring(day, 5, 7)", "$substring(day, 5, 2)", "length"
-    ),
-    "case in $contains": Mistake(
-        HABIT, IF, '$contains(name, "ada")', "$contains(name, /ada/i)", "$lowercase"
-    ),
-    '"null" in quotes': Mistake(HABIT, IF, 'note != "null"', "note != null", "quotes"),
     "= a regular expression": Mistake(
         HABIT, IF, "name = /^A/", "$contains(name, /^A/)", "$contains"
     ),
     "type's name": Mistake(HABIT, IF, '$type(id) = "int"', '$type(id) = "number"', "number"),
-    "timestamp = date": Mistake(
-        HABIT, IF, 'at = "2026-01-31"', 'day = "2026-01-31"', "$local_date"
-    ),
-    "timestamp <= date": Mistake(
-        HABIT, IF, 'at <= "2026-01-31"', 'at < "2026-02-01"', "$local_date"
-    ),
     "zeros on the right": Mistake(HABIT, VALUE, '$pad(qty, 5, "0")', '$pad(qty, -5, "0")', "-5"),
     "doubled letters in a picture": Mistake(
         PICTURES, VALUE, '$now("[YYYY]-[MM]-[DD]")', '$now("[Y]-[M01]-[D01]")', "[M01]"
@@ -387,9 +295,6 @@ MISTAKES = {
         '$format_date(day, "[D01].[M01].[Y0001]")',
         "[D01].[M01].[Y0001]",
     ),
-    "filter with one match": Mistake(
-        FILTERED, TO, "items: lines[price > 2]", '"items[]": lines[price > 2]', "items[]"
-    ),
     "field compared with itself": Mistake(
         HABIT, VALUE, "$count(lines[sku = $.sku])", "$count(lines[sku = $$.name])", "$$.FIELD"
     ),
@@ -401,23 +306,12 @@ MISTAKES = {
         "$$.id",
     ),
     ".length of a string": Mistake(LENGTH, VALUE, "name.length", "$length(name)", "$length"),
-    "character of a string": Mistake(HABIT, VALUE, "name[1]", "$substring(name, 1, 1)", "$substr"),
-    "digits in a comparator": Mistake(
-        HABIT,
-        VALUE,
-        '$sort([qty, "100"], function($a, $b) { $a > $b })[0]',
-        '$sort([qty, "100"], function($a, $b) { $number($a) > $number($b) })[0]',
-        "$number",
-    ),
     "encoded twice": Mistake(
         HABIT,
         PATH,
         '/o\n  query: {q: "${$encodeUrlComponent(name)}"}',
         '/o\n  query: {q: "${name}"}',
         "twice",
-    ),
-    "seconds compared with milliseconds": Mistake(
-        EPOCH, IF, "created < $toMillis(at)", "created * 1000 < $toMillis(at)", "* 1000"
     ),
     "seconds added to milliseconds": Mistake(
         EPOCH, VALUE, "$toMillis(at) + 24 * 3600", "$toMillis(at) + 24 * 3600 * 1000", "$add_days"
@@ -427,12 +321,6 @@ MISTAKES = {
     ),
     "key of $lookup in quotes": Mistake(
         HABIT, VALUE, '$lookup({"paid": 1}, "status")', '$lookup({"paid": 1}, status)', "status"
-    ),
-    "rounding at a tie": Mistake(
-        HABIT, VALUE, "$round(total)", "$round_half_up(total, 0)", "$round_half_up"
-    ),
-    "spaces after commas": Mistake(
-        HABIT, VALUE, '$split(name & ", x", ",")[1]', '$split(name & ", x", ", ")[1]', "$trim"
     ),
     "alternatives in parentheses": Mistake(
         HABIT, IF, 'status = ("paid" or "new")', 'status in ["paid", "new"]', " in ["

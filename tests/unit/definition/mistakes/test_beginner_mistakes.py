@@ -1,4 +1,4 @@
-"""Lint or the first run names each beginner's mistake with its fix, and accepts the correction."""
+"""Lint or a test run names each beginner's mistake with its fix, and accepts the correction."""
 
 import asyncio
 import json
@@ -8,7 +8,6 @@ import pytest
 
 from molecule.config import Limits
 from molecule.definition.authoring.lint import lint
-from molecule.engine.flow.completeness import input_inspection
 from molecule.rehearsal import suite
 from tests.unit.definition.mistakes import catalogue
 from tests.unit.definition.mistakes.catalogue import BODY, IF, LOG, MISTAKES, ORDERS, TO, VALUE
@@ -16,11 +15,6 @@ from tests.unit.rehearsal.case_runner import CONNECTIONS, REGISTRY
 
 HEAD = "molecule: 2\nprocess: p\nowner: me\noptions: {fast_failover: false}\n"
 MANUAL = "trigger: {type: manual}\n"
-
-
-@pytest.fixture(autouse=True)
-def errors_of_inspections_are_raised(monkeypatch):
-    monkeypatch.setattr(input_inspection, "_CONTAINED", ())
 
 
 def repository(steps, head=MANUAL):
@@ -109,13 +103,7 @@ def test_a_long_calculation_is_not_reported(terms):
     assert reports(VALUE.replace("@@", " + ".join(["total"] * terms))) == []
 
 
-def test_only_the_documents_that_when_selects_are_inspected():
-    step = "- {id: m, type: map, when: id = %d, to: {a: total + fee}}"
-    assert reports(step % 1) == []
-    assert len(reports(step % 2)) == 1
-
-
-@pytest.mark.parametrize("name", ["n8n braces", "string = boolean", "field as a literal"])
+@pytest.mark.parametrize("name", ["n8n braces"])
 def test_a_step_a_block_or_the_process_accepts_a_warning(name):
     steps = MISTAKES[name].steps.replace("@@", MISTAKES[name].wrong)
     accepted = "accept_warnings: [literal_expression, misread_expression]"
@@ -150,14 +138,6 @@ def test_a_schedule_for_one_hour_names_its_minute(cron, count):
     head = f"trigger: {{type: schedule, cron: '{cron}', zone: UTC}}\n"
     found = linted(repository(LOG.replace("@@", "tick"), head))
     assert sum("write 0 9 * * 1" in line for line in found) == count
-
-
-def test_no_warning_quotes_a_value_of_a_document():
-    documents = [{"status": " Secret ", "qty": 4711, "tags": ["hidden"], "a@example.com": 1}]
-    condition = 'gone = 1 or status = "secret" or qty = true or tags = "x"'
-    found = reports(IF.replace("@@", condition), documents)
-    assert len(found) == 4
-    assert not any(value in str(found) for value in ("Secret", "4711", "hidden", "example"))
 
 
 def test_any_document_leaves_an_inspection_without_an_error():

@@ -4,8 +4,10 @@ from dataclasses import replace
 
 import pytest
 
+from molecule.component.triggering import BAD_RECORDS
 from molecule.definition.shapes import source_fields
 from molecule.model.alerting.field_history import FieldHistory
+from molecule.model.document import Document
 from molecule.model.naming import renamed_fields
 from molecule.model.records import field_counts, tally
 from tests.fakes.batched_execution import BatchedExecution
@@ -177,15 +179,13 @@ def test_only_a_new_spelling_shows_that_json_has_lost_a_field_with_a_default(
     assert [f"may be `{new_name}`" in one for one in warnings] == [True] * bool(new_name)
 
 
-def test_a_field_with_a_default_is_checked_after_the_first_runs():
+def test_a_field_with_a_default_is_checked_in_every_run():
     process = a_process(f"steps: [{city('Ort ?: null')}]")
 
     def packed(value):
         return tally.pack(BatchedExecution(process, documents(value), batch_rows=100).run().tally)
 
-    for _ in range(30):
-        assert field_counts.missing_fields(packed({"id": 1})) == ()
-    assert process.definition.field_checks.inspected == {"m"}
+    assert field_counts.missing_fields(packed({"id": 1})) == ()
     assert "may be `ORT`" in field_counts.warnings(packed({"id": 1, "ORT": "Bonn"}))[0]
 
 
@@ -240,3 +240,13 @@ def test_a_diff_does_not_hide_a_lost_column(reads):
     check = source_fields.plan(a_process(f"steps: [{steps}]").definition)["m"]
     assert check.source.has_columns_at(("value",))
     assert ("value", "Ort") in check.reads
+
+
+def test_the_unreadable_records_of_a_watched_file_are_in_the_view():
+    process = a_process("steps: [{id: m, type: map, to: {a: rows}}]")
+    row = Document("0", {"rows": [{"qty": True}]}, properties={"trigger": {BAD_RECORDS: 2}})
+
+    finish = BatchedExecution(process, (row,), batch_rows=100).run()
+
+    (warning,) = field_counts.warnings(tally.pack(finish.tally))
+    assert warning.startswith("the trigger could not read 2 of the file's records")

@@ -92,6 +92,11 @@ function Problems({ outcome, runner, selected, onSelect }: Props) {
           </Notice>
         )}
       {outcome.state === "WAITING" && <Notice>The execution would wait: {reason}</Notice>}
+      {outcome.warnings?.map((warning) => (
+        <Notice key={warning} tone="warning">
+          {capitalize(warning)}
+        </Notice>
+      ))}
       {assumed.length > 0 && (
         <Notice>The first choice was assumed for {formatList(assumed)}.</Notice>
       )}
