@@ -19,8 +19,6 @@ class Doubt(NamedTuple):
     hint: str
     fields: tuple[str, ...] = ()
     """The fields of the result that show the sign. A process that reads one has handled it."""
-    is_about_pages: bool = False
-    """The sign is harmless if the result is discarded, or if the process requests each page."""
     table: str = ""
     """The sign is harmless if a later step writes to this table, as a refill does."""
 

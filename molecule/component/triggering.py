@@ -13,7 +13,6 @@ from typing import Any, Literal, Protocol, runtime_checkable
 
 from molecule.component.clients.queue_clients import QueuedItem
 from molecule.component.contract import Table
-from molecule.component.data_flow import Extent
 from molecule.component.spec import Field
 from molecule.model.document import Document, DocumentRef
 from molecule.model.errors import MoleculeError
@@ -22,8 +21,6 @@ from molecule.model.runtime.replicated_tables import ColumnUse, Destination, Tab
 
 BAD_RECORDS = "bad_records"
 """The field of `$trigger` in which a file's first document counts the unreadable records."""
-EXTENT = "extent"
-"""The field of `$trigger` that has `TriggerSubmission.extent`, if the process replaces rows."""
 TRIGGER_PROPERTY = "trigger"
 """The document property that holds a trigger's metadata. Expressions see it as `$trigger`."""
 PER_MESSAGE = Field.choice(
@@ -123,10 +120,6 @@ class TriggerSubmission:
     """The serial numbers of further items that are removed together with `item`."""
     file_modified_ms: int = 0
     """The modification time of a watched file. A failed file that returns with it keeps its age."""
-    extent: Extent | None = None
-    """Whether the documents are a `WHOLE` list, or a `PART` that must not replace a table. It
-    requires `content`. If None, the submissions of one call count as parts of one list.
-    """
     file_name: str = field(default="", kw_only=True)
     """The name of a watched file, if a later file of that name is a correction of this one."""
 

@@ -53,6 +53,8 @@ _MAPPING_UPDATES: Final = (
     "salesforce.update",
     "salesforce.upsert",
 )
+_TABLE_WRITES: Final = re.compile(r"(delta|iceberg|snowflake|sql)\.write")
+_FILE_WRITES: Final = re.compile(r"(file|ftp|sftp|smb)\.write|object\.put")
 _OTHER_DATABASES: Final = ("sqlite", "mysql", "mariadb", "sqlserver", "oracle")
 
 
@@ -232,6 +234,7 @@ def _migrate_process(
     _keep_sending_rejections(editor, root)
     _keep_returned_files_newest(editor, root)
     _keep_shared_catches(editor, root)
+    _keep_partial_replacements(editor, root, related)
     _migrate_accepted_warnings(editor, root)
 
 
@@ -270,6 +273,39 @@ def _keep_shared_catches(editor: _Editor, root: YamlNode) -> None:
         is_accepted = any(part.path[: len(path)] == path for path in accepting)
         if part.type == "try" and is_accepted and not part.has("each"):
             editor.set(part, ("each",), value=False)
+
+
+def _keep_partial_replacements(
+    editor: _Editor, root: YamlNode, related: Sequence[YamlNode]
+) -> None:
+    """Let a part of a list replace the targets for which `partial_replacement` was accepted."""
+    parts = [Part("", "", (), root, root), *_steps(root.items.get("steps"), ("steps",), root, "")]
+    accepting = [one.path for one in parts if "partial_replacement" in _accepted(one)]
+    gives_part = any(
+        step.items["type"].text in ("dedup", "diff", "mail.fetch", "queue.get")
+        or not step.items.keys().isdisjoint(("cursor", "paginate_cursor", "since", "on_error"))
+        for process in (related if accepting else ())
+        for step in process_settings.steps_in(process)
+    )
+    removers: dict[tuple[str | int, ...], Part] = {}
+    for at, part in enumerate(parts):
+        # A trigger's part failed even if it was accepted, unless a later step used the table.
+        is_staging = any(one.connection == part.connection for one in parts[at + 1 :])
+        is_accepted = any(part.path[: len(path)] == path for path in accepting)
+        if not (is_accepted and part.connection and (gives_part or is_staging)):
+            continue
+        is_table = _TABLE_WRITES.fullmatch(part.type) and part.value("mode") == "replace"
+        is_file = _FILE_WRITES.fullmatch(part.type) and "${" not in str(part.value("path"))
+        if part.type == "sql.replace" or is_table or is_file:
+            removers[part.path] = part
+            continue
+        for one in parts[: at + 1]:
+            is_clear = one.type == "sql.execute" and one.value("write_kind") == "clear"
+            if is_clear and one.connection == part.connection:
+                removers[one.path] = one
+    for part in removers.values():
+        if not part.has("if_incomplete"):
+            editor.set(part, ("if_incomplete",), "replace")
 
 
 def _migrate_accepted_warnings(editor: _Editor, root: YamlNode) -> None:

@@ -77,7 +77,7 @@ steps:
 """
 
 
-async def test_a_long_list_that_ends_early_fails_or_warns(cluster, tmp_path):
+async def test_a_long_list_that_ends_early_fails(cluster, tmp_path):
     def rows():
         with closing(sqlite3.connect(tmp_path / "store.db")) as database:
             return database.execute("SELECT count(*) FROM copy").fetchone()[0]
@@ -104,15 +104,12 @@ async def test_a_long_list_that_ends_early_fails_or_warns(cluster, tmp_path):
             "connections/store.yaml": "connection: store\nconnector: sql\n",
             "processes/declared.yaml": COPY % ("declared", ", total: total"),
             "processes/undeclared.yaml": COPY % ("undeclared", ""),
-            "processes/limited.yaml": COPY % ("limited", ", more: 'items[-1].id < 2500'"),
+            "processes/limited.yaml": COPY % ("limited", ", total: 'false'"),
             "environments/short-lists.yaml": json.dumps(
                 {"environment": "short-lists", "connections": connections}
             ),
         }
         await cluster.deployed(files, "short-lists")
-        assert ((await run("declared"))["state"], rows()) == ("FAILED", 1)
-        # An undeclared `total` may be no count of the items.
-        for process in ("undeclared", "limited"):
-            (warning,) = (await run(process))["source_warnings"]
-            assert "in step read, the pages hold only 3,000 of 5,000 items" in warning
-            assert rows() == 3_000
+        for process in ("declared", "undeclared"):
+            assert ((await run(process))["state"], rows()) == ("FAILED", 1)
+        assert ((await run("limited"))["state"], rows()) == ("COMPLETED", 3_000)

@@ -19,9 +19,12 @@ async def test_salesforce_reports_missing_records():
             first = {"done": False, "nextRecordsUrl": link, "records": [{"Id": "a"}]}
             server.respond({"totalSize": total, **first})
             server.respond({"totalSize": total, "done": True, "records": [{"Id": "b"}]})
-            reply = await run(client, "salesforce.query", query="SELECT Id FROM Account")
-            assert reply.values == ({"Id": "a"}, {"Id": "b"})
-            assert ("warning: the pages hold only 2 of 5" in reply.detail) == (total == 5)
+            query = run(client, "salesforce.query", query="SELECT Id FROM Account")
+            if total == 2:
+                assert (await query).values == ({"Id": "a"}, {"Id": "b"})
+                continue
+            with pytest.raises(StepError, match="the pages hold only 2 of 5"):
+                await query
 
 
 async def test_hubspot_continues_while_a_page_counts_more():
@@ -32,7 +35,8 @@ async def test_hubspot_continues_while_a_page_counts_more():
         reply = await run(client, "hubspot.search", object="contacts")
         assert (reply.values, reply.detail) == (({"id": "1"}, {"id": "2"}), "2 records")
         server.respond({"total": 2, "results": []})
-        assert "warning" in (await run(client, "hubspot.search", object="contacts")).detail
+        with pytest.raises(StepError, match="none of 2 further"):
+            await run(client, "hubspot.search", object="contacts")
         server.respond({"total": 2, "results": [], "paging": {"next": {"after": "200"}}})
         with pytest.raises(StepError, match="incomplete"):
             await run(client, "hubspot.search", object="contacts")

@@ -14,6 +14,7 @@ from molecule.component.file_path_conflicts import (
     FileOutput,
     fails_on_same_path,
 )
+from molecule.component.replacements import IF_INCOMPLETE, IF_INCOMPLETE_FIELD
 from molecule.component.spec import Field
 from molecule.component.writes import Writes, named_by
 from molecule.connector_base.file.connector import check_name
@@ -50,6 +51,7 @@ FIELDS: Final[Mapping[str, Field]] = {
     "layout": Field.layout(),
     "schema": SCHEMA,
     SAME_PATH: SAME_PATH_FIELD,
+    IF_INCOMPLETE: IF_INCOMPLETE_FIELD.added_in("0.9.0"),
 }
 
 

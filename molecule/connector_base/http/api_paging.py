@@ -74,7 +74,7 @@ class PagedRead(ApiStep):
             raise InvalidConfig(f"{name} is invalid: {error}") from None
 
     def require_whole_list(self) -> None:
-        """Fail on undeclared signs of further pages too. The parser calls this if it is needed."""
+        """Also fail on a suspicion of missing items. The parser calls this if it is needed."""
         self._pages.require_whole_list()
 
     async def perform(self, client: JsonApi, request: Request, call: CallContext) -> Reply:
@@ -94,16 +94,7 @@ class PageCheck:
     """
 
     def __init__(self, *, next_advice: str, total_advice: str) -> None:
-        # A server counts before the first page, so a deletion can leave a complete list shorter.
-        self._rules = completeness.Rules(
-            total_certainty=completeness.Certainty.LIKELY,
-            next_advice=next_advice,
-            total_advice=total_advice,
-        )
-
-    def require_whole_list(self) -> None:
-        """Fail, instead of warning, if the pages hold fewer items than their total."""
-        self._rules = replace(self._rules, fails_at=completeness.Certainty.LIKELY)
+        self._rules = completeness.Rules(next_advice=next_advice, total_advice=total_advice)
 
     def advance(
         self,
@@ -113,13 +104,13 @@ class PageCheck:
         has_next: bool,
         links_to_itself: bool,
         total: int | None,
-    ) -> tuple[Sequence[Any], str, dict[str, Any] | None]:
-        """Return a page's new items, a warning to append to the detail, and the next `state`.
+    ) -> tuple[Sequence[Any], dict[str, Any] | None]:
+        """Return a page's new items and the next `state`.
 
         `state` is JSON for the next request's body. It is empty for the first page, and None after
         the last. Raises a data error if the list is incomplete.
         """
-        progress = completeness.Progress(**state)
+        progress = completeness.Progress.restore(state)
         page = completeness.Page(
             size=len(items),
             keys=completeness.fingerprints(items),
@@ -128,8 +119,9 @@ class PageCheck:
             total=total,
         )
         verdict = progress.advance(page, self._rules)
+        verdict.check()
         following = asdict(progress) if verdict.continues else None
-        return items[verdict.repeats :], verdict.warning(), following
+        return items[verdict.repeats :], following
 
 
 class _Pages(BasePaginate):

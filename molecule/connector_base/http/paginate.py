@@ -77,7 +77,6 @@ _REL: Final = re.compile(r";\s*rel\s*=\s*(?:\"([^\"]*)\"|([^\s;,\"]+))", re.IGNO
 _FIELD_PATH: Final = re.compile(r"\w+(?:\.\w+)+")
 _NAME: Final = r"(?:[^\W\d]\w*|`[^`]+`)"
 _FIELD: Final = re.compile(rf"(?!(?:true|false|null)$){_NAME}(?:\.{_NAME})*")
-_NUMBER: Final = re.compile(r"(?<![\w.-])\d+(?![\w.-])")
 _PAST_THE_END: Final = (400, 404, 416)
 _ERROR_KEYS: Final = ("error", "errors")
 _Page = dict[str, Any]
@@ -85,8 +84,8 @@ _Page = dict[str, Any]
 _NEXT_ADVICE: Final = {
     "none": "set `by` and `next`",
     "link": "it has no `Link` header, so set `by` and `next`, or `more: false` for one page",
-    "next": "check `next`",
-    "cursor": "check `next` and `parameter`",
+    "next": "check `next`, or set `more` if you want only a part",
+    "cursor": "check `next` and `parameter`, or set `more` if you want only a part",
 }
 PAGING_FIELDS: Final = {
     "by": Field.choice(
@@ -212,8 +211,8 @@ class BasePaginate(CoreCapabilities, NormalizesRequests):
         )
 
     def require_whole_list(self) -> None:
-        """Fail on undeclared signs of further pages too, because missing items would be deleted."""
-        self._paging.rules = replace(self._paging.rules, fails_at=Certainty.LIKELY)
+        """Also fail if the pages only suggest that items are missing, as they would be deleted."""
+        self._paging.rules = replace(self._paging.rules, deletes=True)
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build the request for the first page."""
@@ -282,8 +281,8 @@ class BasePaginate(CoreCapabilities, NormalizesRequests):
             is_over = self._paging.rules.is_counted and progress.is_end_announced
             if not is_over or error.facts.get("status") not in _PAST_THE_END:
                 raise
-            warning = progress.finish(self._paging.rules).warning()
-            return await self._reply([], {}, progress, warning, call=call, load=load)
+            progress.finish(self._paging.rules).check()
+            return await self._reply([], {}, progress, call=call, load=load)
         _, response_headers, received = response
         size = page.get("bytes", 0) + len(received)
         if size > _BYTES_MAX and not call.takes_long_lists:
@@ -303,9 +302,7 @@ class BasePaginate(CoreCapabilities, NormalizesRequests):
             client, page, response_headers, body=body, names=names, items=items, progress=progress
         )
         rules = self._paging.rules
-        is_checked = (
-            rules.fails_at <= Certainty.LIKELY or rules.total_certainty is Certainty.CERTAIN
-        )
+        is_checked = rules.deletes or rules.has_declared_total or facts.total is not None
         facts = replace(
             facts,
             keys=fingerprints(items),
@@ -314,9 +311,9 @@ class BasePaginate(CoreCapabilities, NormalizesRequests):
             is_positional="previous" in page and is_positional(page["path"]),
         )
         verdict = progress.advance(facts, rules, may_probe=progress.pages + 1 < self._pages_max)
-        warning = verdict.warning()
+        verdict.check()
         items = progress.without_repeats(items[verdict.repeats :])
-        reply = await self._reply(items, response_headers, progress, warning, call=call, load=load)
+        reply = await self._reply(items, response_headers, progress, call=call, load=load)
         if not verdict.continues:
             return reply
         if progress.pages >= self._pages_max:
@@ -335,14 +332,13 @@ class BasePaginate(CoreCapabilities, NormalizesRequests):
         return replace(reply, next_request=_request_for(following))
 
     def _progress(self, state: Mapping[str, Any]) -> Progress:
-        return Progress(**state)
+        return Progress.restore(state)
 
     async def _reply(
         self,
         items: list[Any],
         headers: Mapping[str, str],
         progress: Progress,
-        warning: str,
         *,
         call: CallContext,
         load: incremental.Progress | None,
@@ -353,9 +349,7 @@ class BasePaginate(CoreCapabilities, NormalizesRequests):
             items = await asyncio.to_thread(self.cursor.changed, load, items, headers)
             unit = "items fetched"
         repeats = f", without {progress.repeats} repeated ones" if progress.repeats else ""
-        reply = Reply(
-            tuple(items), f"{progress.pages} pages, {progress.count} {unit}{repeats}{warning}"
-        )
+        reply = Reply(tuple(items), f"{progress.pages} pages, {progress.count} {unit}{repeats}")
         if self.record_schema is None:
             return reply
         return await asyncio.to_thread(
@@ -402,30 +396,28 @@ class PageRules:
             raise InvalidConfig(
                 "next: is required with `by: next` and `by: cursor`, and not allowed otherwise"
             )
+        # `more: false` asks for one page, so only a total that the step names applies.
+        stated = self._total or self._more
+        ignores_totals = stated is not None and stated.source.strip() == "false"
         self.rules = Rules(
             is_counted=self.by in ("page", "offset"),
             is_offset=is_offset,
-            total_certainty=Certainty.CERTAIN if self._total else Certainty.POSSIBLE,
+            has_declared_total=self._total is not None and not ignores_totals,
+            ignores_totals=ignores_totals,
             # An API may count its offsets from 1.
             start=self._first if is_offset and self._first > 1 else 0,
             next_advice=_NEXT_ADVICE.get(self.by, "check `by` and `parameter`, or set `more`"),
             total_advice="check `by`, `first` and the sort order, narrow the query if the server "
             "limits it, or set `total: false` if that number is no count or you want only a part",
         )
-        listed = source.strip().removeprefix("$list(").removesuffix(")")
-        may_filter = listed not in ("", "$") and not _FIELD.fullmatch(listed)
-        self._may_select = may_filter or (self._more is not None and not _is_field(self._more))
         self._assumes_first = self.by == "page" and not config.has("first")
-        self._ignores_totals = self._total is not None and self._total.source.strip() == "false"
         self._skips_pages = self.by == "page" and self._first > 1
         """Whether the list starts after an unknown number of items, so that no total applies."""
 
     def expect_all_records(self) -> None:
-        """Make any total, and any undeclared sign of further pages, binding for the list."""
+        """Take any total for the number of all records, wherever the pages start."""
         self._skips_pages = False
-        self.rules = replace(
-            self.rules, start=0, total_certainty=Certainty.CERTAIN, fails_at=Certainty.LIKELY
-        )
+        self.rules = replace(self.rules, start=0, has_declared_total=True)
 
     def with_first_position(self, page: _Page) -> _Page:
         """Add the first page number or offset to a request."""
@@ -475,14 +467,9 @@ class PageRules:
             following = self._page_at(position, page, client.base_url)
         flag, wording = evidence.flag()
         pages = None if self.by != "page" or self._skips_pages else evidence.page_count(len(items))
-        is_page_count_sure = pages is not None and (
-            self.rules.rereads
-            or progress.is_page_count_sure
-            or evidence.confirms_page_count(pages, max(progress.largest_size, len(items)))
-        )
-        is_vague = flag is None and pages is not None and not is_page_count_sure
         if flag is None and pages is not None:
             flag, wording = progress.pages + 1 < pages, f"the list has {pages} pages"
+            flag = None if flag and self.rules.ignores_totals else flag
         if flag is None and not (self.rules.is_counted or progress.pages):
             name = evidence.next_field()
             flag, wording = (True, f"`{name}` has a value") if name else (None, "")
@@ -490,8 +477,7 @@ class PageRules:
         if self._more and _is_field(self._more):
             sign = Sign(f"`{self._more.source}` is true", Certainty.CERTAIN) if more else None
         elif flag:
-            may_be_meant = is_vague or self._may_be_limited(page, len(items), progress)
-            sign = Sign(wording, Certainty.POSSIBLE if may_be_meant else Certainty.LIKELY)
+            sign = Sign(wording, Certainty.LIKELY)
         elif more and flag is None:
             sign = Sign("`more` is true", Certainty.POSSIBLE)
         is_absent = position is NOTHING and items and not progress.pages and flag is not False
@@ -505,22 +491,11 @@ class PageRules:
             is_stopped=more is False,
             is_marked_last=flag is False and sign is None,
             total=await self._stated_total(body, names, evidence, items, progress),
-            page_count=None if self._ignores_totals else pages,
-            is_page_count_sure=is_page_count_sure,
+            page_count=pages,
             notes=evidence.notes(is_only_page=not (items or progress.items)),
             earlier=evidence.earlier_page() if self._assumes_first and not progress.pages else None,
-            may_be_limited=self._may_select or self._may_be_limited(page, len(items), progress),
         )
         return facts, following
-
-    def _may_be_limited(self, page: _Page, size: int, progress: Progress) -> bool:
-        """Return whether the author may have meant the list to end here, as for a top ten."""
-        if self._next is not None:
-            return not _is_field(self._next)
-        if self.by != "link" or progress.pages or self.rules.rereads:
-            return False
-        request = f"{unquote(page['path'].partition('?')[2])} {page.get('value', '')}"
-        return str(size) in _NUMBER.findall(request)
 
     async def _declared_more(self, body: Any, names: Names) -> bool | None:
         if self._more is None:

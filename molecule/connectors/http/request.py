@@ -21,6 +21,8 @@ from molecule.component.spec import Example, Field, Spec
 from molecule.connector_base.http import request_bodies
 from molecule.connector_base.http.connector import SAFE_METHODS, Http
 from molecule.connector_base.http.content_types import ContentType
+from molecule.connector_base.http.lists import first_pages
+from molecule.connector_base.http.lists.completeness import incomplete_list
 from molecule.connector_base.http.messages import REQUEST_HEAD_FIELDS, RequestHead
 from molecule.connector_base.http.request_bodies import body_value
 from molecule.connector_base.http.responses import body_errors, item_results
@@ -148,11 +150,13 @@ class HttpRequest(CoreCapabilities, standard=True):
     purpose = Purpose.REQUEST
     path_settings: tuple[str, ...] | None = ("path",)
     transfers = True
+    _needs_last_page = False
 
     def __init__(self, config: Config) -> None:
         self._method = config.text("method")
         self._head = RequestHead(config, encodes_path=config.boolean("encode_path"))
         self._body = config.optional_template("body")
+        self._templates = [config.optional_template(name) for name in ("path", "query", "body")]
         self._schema = schema_of(config)
         self.fails_alone = self._schema is not None
         self._encoder = request_bodies.BodyEncoder(
@@ -209,6 +213,11 @@ class HttpRequest(CoreCapabilities, standard=True):
                 is_full=self._is_full,
                 checks_errors=self._errors.detects and not self._errors.is_declared,
             )
+
+    def require_last_page(self) -> None:
+        """Fail if the response's list continues, unless the process requests each page itself."""
+        shapes = (one.shape for one in self._templates if one is not None)
+        self._needs_last_page = not any(map(first_pages.computes_position, shapes))
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build the request from the method, path, query, headers and body."""
@@ -273,6 +282,8 @@ class HttpRequest(CoreCapabilities, standard=True):
             body = parse_body(content, headers, strict=False, format_=format_)
         if is_success:
             await self._errors.check(client, request, (status, headers, content), body)
+        if is_success and self._needs_last_page:
+            self._check_last_page(body, headers, request.target)
         types = NO_TYPES
         if self._schema is not None and is_read and is_success:
             body, types = await asyncio.to_thread(conform_body, body, headers, self._schema)
@@ -316,6 +327,13 @@ class HttpRequest(CoreCapabilities, standard=True):
             raise body_errors.unchecked_error(request, status, problem)
         return replace(reply, may_quote_secrets=not is_success)
 
+    def _check_last_page(self, body: Any, headers: Mapping[str, str], target: str) -> None:
+        if sign := first_pages.sign_of_more(body, headers, target):
+            raise incomplete_list(
+                f"the response is only one page ({sign}); read the list with `http.paginate`, "
+                "and set `more: false` there if one page is enough"
+            )
+
     def _format_of(self, headers: Mapping[str, str]) -> str:
         """Return the response format. In a full response, XML is text that expressions can read."""
         if self._format != "auto" or not self._is_full:
@@ -350,6 +368,4 @@ def _find_doubts(
         return ()
     body = reply.values[0]["body"] if is_full else reply.values[0]
     checks = checks_errors and "; warning: " not in reply.detail
-    return doubts.of_response(
-        body, reply.headers, request.target, is_read=is_read, checks_errors=checks
-    )
+    return doubts.of_response(body, is_read=is_read, checks_errors=checks)

@@ -91,11 +91,6 @@ class HubSpotSearch(sdk.Capabilities, standard=True):
         self._text = config.optional_template("text")
         self._properties = list(config.texts("properties"))
         self._records_max = config.integer("records_max")
-        self._needs_whole_list = False
-
-    def require_whole_list(self) -> None:
-        """Fail if HubSpot withholds records that it counts, because they would be deleted."""
-        self._needs_whole_list = True
 
     def prepare(self, document: sdk.Document, context: sdk.StepContext) -> sdk.Request:
         """Evaluate the filters and the text."""
@@ -140,14 +135,12 @@ class HubSpotSearch(sdk.Capabilities, standard=True):
             progress = {"last": last, "count": count, "filters": filters}
             following = sdk.Request(request.target, request.body | progress)
         elif page["total"] > len(records):
-            problem = f"HubSpot returns none of {page['total']} further records"
-            if self._needs_whole_list:
-                raise sdk.StepError(
-                    f"the list is incomplete: {problem}; run the search again",
-                    error_class=sdk.ErrorClass.TRANSIENT_DEFINITE,
-                    error_code="incomplete_list",
-                )
-            detail += f"; warning: {problem} [incomplete_list]"
+            raise sdk.StepError(
+                f"the list is incomplete: HubSpot returns none of {page['total']} further "
+                "records; run the search again",
+                error_class=sdk.ErrorClass.TRANSIENT_DEFINITE,
+                error_code="incomplete_list",
+            )
         return sdk.Reply(tuple(records), detail, next_request=following)
 
     async def _with_matching_case(

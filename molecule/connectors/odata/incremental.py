@@ -42,7 +42,6 @@ class IncrementalQuery(ODataQuery, CoreCapabilities):
         self._property = urls.read_name(config, "cursor").replace(".", "/")
         self._may_be_null = self._property != config.optional_text("changed")
         self.data_flow = replace(self.data_flow, extent=Extent.CHANGES)
-        self.require_whole_list()
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build the request for the first page. Each distinct one has its own cursor."""

@@ -31,7 +31,7 @@ class KeyedPages:
     def passes(self, size: int, next_link: str) -> bool:
         """Return whether a page has no key to continue from, so that its link must be followed."""
         verdict = self._progress.advance(Page(size=size, has_next=bool(next_link)), _KEYED)
-        verdict.warning()
+        verdict.check()
         return verdict.continues and not size
 
     def has_more(self, size: int, next_link: str, total: int | None) -> bool:

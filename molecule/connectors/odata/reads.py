@@ -12,7 +12,6 @@ from molecule.component.data_flow import READS_MANY, READS_ONE
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connector_base.http.lists.completeness import (
-    Certainty,
     Page,
     Progress,
     Rules,
@@ -41,11 +40,10 @@ from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.types.field_types import nest
 
-# Services count once, before the first page, so a deletion can leave a complete list shorter.
 _RULES: Final = Rules(
-    is_total_a_count=True,
     next_advice="the service returns the same next link again, so narrow the query",
-    total_advice="if the service limits its results, narrow the query, or set `top` to read a part",
+    total_advice="read it again if entities were deleted meanwhile, or else narrow the query, or "
+    "set `top` to read a part",
 )
 
 
@@ -132,7 +130,6 @@ class ODataQuery(Capabilities, standard=True):
         self._navigation = urls.read_name(config, "navigation")
         self._pages_max = config.integer("pages_max")
         self._in_verify = config.in_verify
-        self._rules = _RULES
         self._fixed_options = urls.read_shape(config)
         if config.texts("order_by"):
             self._fixed_options["$orderby"] = ",".join(config.texts("order_by"))
@@ -145,10 +142,6 @@ class ODataQuery(Capabilities, standard=True):
             raise InvalidConfig("key and navigation: set both or neither")
         if isinstance(self._options.shape, dict) and "$filter" in self._options.shape:
             raise InvalidConfig("options.$filter: use `filter`, which quotes its values")
-
-    def require_whole_list(self) -> None:
-        """Fail if the service's count shows that pages are missing, as they would be deleted."""
-        self._rules = replace(_RULES, fails_at=Certainty.LIKELY)
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build the request for the first page."""
@@ -180,7 +173,7 @@ class ODataQuery(Capabilities, standard=True):
         await LinkFollower(client, call, headers, types, self._pages_max).complete(entities, path)
         link = page.next_link and relative_path(client.base_url, path, page.next_link)
         counts = {"pages": state.get("pages", 0), "items": state.get("count", 0)}
-        progress = Progress(**state.get("progress", {}) | counts)
+        progress = Progress.restore(state.get("progress", {}) | counts)
         options = state.get("options", {})
         window = {name: count_of(options.get(name)) for name in ("$skip", "$top")}
         facts = Page(
@@ -192,12 +185,13 @@ class ODataQuery(Capabilities, standard=True):
             total=page.total if "options" in state else None,
         )
         verdict = progress.advance(
-            facts, replace(self._rules, start=window["$skip"] or 0, limit=window["$top"])
+            facts, replace(_RULES, start=window["$skip"] or 0, limit=window["$top"])
         )
+        verdict.check()
         pages, count = progress.pages, progress.count
         entities = entities[verdict.repeats :]
         size = state.get("bytes", 0) + len(lossless_json.dumps(entities))
-        detail = f"{pages} pages, {count} entities{verdict.warning()}"
+        detail = f"{pages} pages, {count} entities"
         if size > BYTES_MAX and not call.takes_long_lists:
             raise _limit_error(f"{BYTES_MAX} bytes; narrow the query", "response_bytes_max")
         if self._in_verify and (entities or not verdict.continues):

@@ -84,10 +84,6 @@ class SalesforceQuery(sdk.Capabilities, standard=True):
         if unused := declared - used:
             raise sdk.InvalidConfig(f"parameters: the query has no :{min(unused)} outside quotes")
 
-    def require_whole_list(self) -> None:
-        """Fail if the pages hold fewer records than `totalSize`, as the rest would be deleted."""
-        self._check.require_whole_list()
-
     def prepare(self, document: sdk.Document, context: sdk.StepContext) -> sdk.Request:
         """Bind the parameters."""
         values = self._parameters.values(document, context.names)
@@ -114,7 +110,7 @@ class SalesforceQuery(sdk.Capabilities, standard=True):
         link = "" if page["done"] else next_page(page)
         # A total proves nothing unless the earlier pages were counted.
         is_counted = "page" not in request.body or "progress" in request.body
-        records, warning, progress = self._check.advance(
+        records, progress = self._check.advance(
             request.body.get("progress", {}),
             page["records"],
             has_next=bool(link),
@@ -124,7 +120,7 @@ class SalesforceQuery(sdk.Capabilities, standard=True):
         state = {"page": link, "progress": progress} if is_counted else {"page": link}
         following = None if progress is None else sdk.Request("query", state)
         await self._complete_subqueries(client, page["records"], call)
-        detail = f"{total} records{warning}"
+        detail = f"{total} records"
         return sdk.Reply(tuple(map(plain_record, records)), detail, next_request=following)
 
     async def _complete_subqueries(

@@ -8,6 +8,7 @@ from molecule.component.config import Config
 from molecule.component.contract import CallContext, Receipt, Request, StepContext
 from molecule.component.data_flow import DataFlow
 from molecule.component.registry import operation
+from molecule.component.replacements import IF_INCOMPLETE, IF_INCOMPLETE_FIELD
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.writes import UNDECLARED
 from molecule.connector_base.sql.statement import Statement
@@ -44,6 +45,12 @@ _NAMING_ROWS_MAX: Final = 100
             "statement": Field.text("SQL statement with `:name` placeholders."),
             "parameters": Field.mapping("Map of placeholder names to expressions.", required=False),
             "exactly_once": EXACTLY_ONCE,
+            IF_INCOMPLETE: Field.choice(
+                "With `write_kind: clear`: whether a refill from a list that lacks rows must "
+                "`fail`, or may `replace` the old rows, as in a staging table.",
+                IF_INCOMPLETE_FIELD.choices,
+                default="fail",
+            ).added_in("0.9.0"),
             **time_rules.FIELDS,
         },
         effect=None,

@@ -19,6 +19,11 @@ from molecule.component.contract import (
 )
 from molecule.component.data_flow import DataFlow
 from molecule.component.registry import operation
+from molecule.component.replacements import (
+    IF_INCOMPLETE,
+    IF_INCOMPLETE_FIELD,
+    takes_incomplete_list,
+)
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.sql import declared_writes, time_rules
 from molecule.connectors.sql.bulk import target_table
@@ -68,12 +73,7 @@ _NO_PARENT: Final = "`where` had no value, so nothing was deleted [skipped_repla
                 ("fail", "clear", "keep"),
                 required=False,
             ),
-            "if_incomplete": Field.choice(
-                "Whether to `fail` if rows failed or were set aside before this step, or to "
-                "`replace` the old rows with the remaining ones.",
-                ("fail", "replace"),
-                default="fail",
-            ),
+            IF_INCOMPLETE: IF_INCOMPLETE_FIELD,
             "table_rules": Field.choice(
                 "`check`, the default, fails if a foreign key would change a table that no later "
                 "step fills, and warns if a trigger keeps or discards rows. With `keep`, the rows "
@@ -134,7 +134,7 @@ class SqlReplace(CoreCapabilities, standard=True):
         self.writes = declared_writes.of_replacement(
             self._target.name, source.where, has_children=source.has_children
         )
-        self.accepts_lost_rows = config.text("if_incomplete") == "replace"
+        self.accepts_lost_rows = takes_incomplete_list(config)
         is_shared = self.needs_all_rows and all(one.is_constant for one in source.where.values())
         self.has_fixed_target = is_shared and not any(
             one.program.names for one in source.where.values()

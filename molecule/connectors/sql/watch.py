@@ -22,7 +22,6 @@ from molecule.component.triggering import (
 )
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.dialects.base import check_column_name, check_table_name
-from molecule.connectors.sql.polling import whole_polls
 from molecule.connectors.sql.polling.watched_rows import (
     ChangeTableSource,
     Row,
@@ -138,7 +137,6 @@ class SqlWatch(CoreCapabilities, standard=True):
         self._per_batch = config.text("per") == "batch"
         self.event_key = "$trigger.key" if self._watermark and not self._per_batch else ""
         self._rows_max = config.integer("rows_max")
-        self._needs_whole_polls = False
         self._every_s = config.duration_ms("every") / 1000
         if self._every_s <= 0:
             raise InvalidConfig("every: must be greater than 0")
@@ -151,10 +149,6 @@ class SqlWatch(CoreCapabilities, standard=True):
                 raise InvalidConfig(
                     f"{name}: requires watermark; it does not apply to a change table"
                 )
-
-    def deliver_whole_polls(self) -> None:
-        """Let a batch exceed `rows_max`, so that it has all the waiting rows."""
-        self._needs_whole_polls = True
 
     async def run(self, context: TriggerContext) -> None:
         """Poll, submit and acknowledge rows until cancelled."""
@@ -169,14 +163,14 @@ class SqlWatch(CoreCapabilities, standard=True):
             await store.commit(rows.position_after(()))
         warning = ""
         while True:
-            batch, waiting, extent = await self._poll(context, rows, store)
+            batch, waiting = await rows.poll(context.now_ms())
             if batch:
                 await submit_records(
                     context,
                     store,
                     rows.position_after(batch),
                     [batch] if self._per_batch else [[row] for row in batch],
-                    to_submission=partial(self._submission, rewinds=store.rewinds, extent=extent),
+                    to_submission=partial(self._submission, rewinds=store.rewinds),
                     to_dead_letters=self._dead_letters,
                 )
                 await rows.acknowledge(batch)
@@ -185,17 +179,6 @@ class SqlWatch(CoreCapabilities, standard=True):
             warning = rows.warning
             context.report_lag(max(0, waiting - len(batch)))
             await context.wait(0 if len(batch) == self._rows_max else self._every_s)
-
-    async def _poll(
-        self, context: TriggerContext, rows: RowSource, store: ProgressStore
-    ) -> tuple[Sequence[Row], int, Extent]:
-        if not self._needs_whole_polls:
-            # An earlier version may have stopped in the middle of a list.
-            store.notes.clear()
-            return *await rows.poll(context.now_ms()), Extent.CHANGES
-        return await whole_polls.poll(
-            rows, store, context.now_ms(), rows_max=self._rows_max, per_batch=self._per_batch
-        )
 
     async def sample(self, client: Sql, count: int) -> TriggerSample:
         """Return the newest rows, and neither delete nor mark them."""
@@ -229,7 +212,7 @@ class SqlWatch(CoreCapabilities, standard=True):
         )
 
     def _submission(
-        self, context: TriggerContext, rows: Sequence[Row], rewinds: int, extent: Extent
+        self, context: TriggerContext, rows: Sequence[Row], rewinds: int
     ) -> TriggerSubmission:
         documents = self._documents(rows)
         stamp = context.stamper.stamp(documents, now_ms=context.now_ms())
@@ -242,9 +225,7 @@ class SqlWatch(CoreCapabilities, standard=True):
             parts.append(b"again %d" % rewinds)
         name = b"\0".join(parts)
         key = key_of(context, "row", name)
-        return TriggerSubmission(
-            tuple(documents), key, stamp, content=key, names_event=True, extent=extent
-        )
+        return TriggerSubmission(tuple(documents), key, stamp, content=key, names_event=True)
 
     def _facts(self, row: Row) -> dict[str, Any]:
         facts = {"name": "sql.watch", "table": self._table, "key": row.key}

@@ -9,7 +9,7 @@ from molecule.definition.analysis import step_roles
 from molecule.definition.analysis.lineage import Lineage
 from molecule.definition.process.model import OutputMode, ProcessDefinition, StepNode, TriggerNode
 
-_INCOMPLETE: Final = (Extent.PART, Extent.CHANGES)
+PARTS: Final = (Extent.PART, Extent.CHANGES)
 
 
 class Coverage(NamedTuple):
@@ -25,7 +25,7 @@ class Coverage(NamedTuple):
     @property
     def is_incomplete(self) -> bool:
         """Whether the cause declares that it leaves rows out."""
-        return self.extent in _INCOMPLETE
+        return self.extent in PARTS
 
 
 def of_inputs(definition: ProcessDefinition, lineage: Lineage) -> dict[str, Coverage]:
@@ -67,7 +67,7 @@ class _Walker:
             return at._replace(is_certain=False)
         if step.output.mode is not OutputMode.REPLACE and not declared.claims_keys:
             return at
-        if flow.extent in _INCOMPLETE:
+        if flow.extent in PARTS:
             only_selects = at.is_incomplete and not step.spec.reads_outside
             return at if only_selects else Coverage(flow.extent, step)
         at = at._replace(is_split=at.is_split or step_roles.may_split(step))

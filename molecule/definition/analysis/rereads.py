@@ -23,7 +23,6 @@ from molecule.definition.process.model import (
     RowSource,
     StepNode,
 )
-from molecule.definition.process.state_usage import expressions_in
 from molecule.model.effect import Effect, WriteKind
 
 _OVERWRITING: Final = frozenset({WriteKind.OVERWRITE, WriteKind.DELETE, WriteKind.REPLACE})
@@ -198,15 +197,6 @@ def are_alternatives(block: StepNode, *steps: StepNode) -> bool:
         return False
     paths = ({one.path for one in step_roles.nested(path)} for path in block.paths.values())
     return not any(all(step.path in path for step in steps) for path in paths)
-
-
-def refills(every: list[StepNode], write: StepNode) -> bool:
-    """Return whether the step adds rows to a table that every execution empties first."""
-    return any(
-        step.path in clearing_steps(every, write)
-        for step in every
-        if step.writes.kind is WriteKind.CLEAR and not any(expressions_in(step.config))
-    )
 
 
 def clearing_steps(every: list[StepNode], write: StepNode) -> list[str]:

@@ -42,12 +42,6 @@ def _may_reach_target(step: StepNode) -> bool:
 def _mistakes(
     definition: ProcessDefinition, step: StepNode
 ) -> Iterator[tuple[WarningCode, str, str]]:
-    if any(step.path in paths for paths in definition.progress.undeclared.values()):
-        yield (
-            WarningCode.UNDECLARED_DELETE,
-            "this step may delete the rows of a failed run, which then needs a repair",
-            "set `write_kind: clear` if it empties their table, and else `write_kind: append`",
-        )
     if (key := definition.progress.inherited.get(step.path)) and key.reversed_by:
         yield (
             WarningCode.REVERSED_REQUEST,

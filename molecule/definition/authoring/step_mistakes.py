@@ -3,7 +3,6 @@
 from molecule.component.conversions import stored_rows
 from molecule.component.imported_api import MayMissPages
 from molecule.definition.authoring.lost_results import LostResults
-from molecule.definition.process.checks import paged_sources
 from molecule.definition.process.model import OutputMode, ProcessDefinition, StepNode
 from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.safe_yaml import YamlNode, all_nodes
@@ -21,7 +20,6 @@ def warn(definition: ProcessDefinition, root: YamlNode, findings: Findings) -> N
         if node.kind == "map"
     }
     lost = LostResults(definition)
-    deleting = {read.path: step for read, step in paged_sources.with_deletions(definition)}
     for step in definition.all_steps():
         position = (step.place.line, step.place.column)
         if step.place.file != definition.file or position not in nodes:
@@ -42,9 +40,7 @@ def warn(definition: ProcessDefinition, root: YamlNode, findings: Findings) -> N
             )
             findings.warn(position, where, what, hint, code=WarningCode.DROPPED_DUPLICATE)
         _check_result_use(step, node, where, lost, findings)
-        if isinstance(step.component, paged_sources.ReadsPages):
-            _check_paging(node, where, deleting.get(step.path), findings)
-        elif isinstance(step.component, MayMissPages) and (
+        if isinstance(step.component, MayMissPages) and (
             advice := step.component.paging_advice(step.type)
         ):
             # Names are no evidence, so a strict environment must not refuse the process.
@@ -117,28 +113,6 @@ def _check_result_use(
         )
         hint = f"set {one_row_hint}`rows: all` to always get a list"
         findings.warn(position, where, what, hint, code=WarningCode.VARYING_RESULT)
-
-
-def _check_paging(
-    node: YamlNode, where: str, deleting: StepNode | None, findings: Findings
-) -> None:
-    prefix = "paginate_" if "paginate" in node.items else ""
-    items, more, total = (f"{prefix}{name}" for name in ("items", "more", "total"))
-    # Only a page with fields around its items can say that there are more.
-    if items not in node.items or node.items.keys() & {more, total}:
-        return
-    if not prefix and "by" not in node.items:
-        what = "without `by`, only the first page is read unless the API sends a `Link` header"
-        hint = "set `by` to the API's kind of pagination, or to `link` to confirm this"
-    elif deleting is not None:
-        what = f"if this list ends early, step {deleting.path} takes its other records as deleted"
-        hint = (
-            f"name the page's own check, as in `{more}: has_more` or `{total}: total_count`, or "
-            f"set `{total}: false` if it has none"
-        )
-    else:
-        return
-    findings.risk(WarningCode.INCOMPLETE_LIST, (node.line, node.column), where, what, hint)
 
 
 def _receiver_of_several(definition: ProcessDefinition, step: StepNode) -> StepNode | None:

@@ -3,12 +3,11 @@
 import re
 from collections.abc import Iterator
 from functools import cached_property
-from typing import Any, Final
+from typing import Any
 
 from molecule.component.contract import Reply, Request
 from molecule.component.doubts import Doubt
 from molecule.definition.analysis import step_roles
-from molecule.definition.mistakes import settings
 from molecule.definition.mistakes.settings import Mistake
 from molecule.definition.mistakes.shared_fields import SharedFields
 from molecule.definition.process.model import OutputMode, ProcessDefinition, StepNode
@@ -16,11 +15,6 @@ from molecule.definition.process.state_usage import expressions_in
 from molecule.definition.syntax.warning_codes import WarningCode
 from molecule.expression import source_tree
 from molecule.expression.source_tree import Form, walk
-
-_POSITION: Final = re.compile(
-    r"(?i)(?:^|[?&/])\$?(?:page(?:_?(?:number|no|token))?|offset|skip|start(?:_?at)?"
-    r"|\w*cursor|(?:starting_)?after)(?:$|[=/]$)"
-)
 
 
 class ReplyInspector:
@@ -41,8 +35,6 @@ class ReplyInspector:
 
     def _is_handled(self, doubt: Doubt) -> bool:
         is_discarded = self._step.output.mode is OutputMode.KEEP
-        if doubt.is_about_pages and (is_discarded or self._requests_pages):
-            return True
         if doubt.table and any(self._writes(one, doubt.table) for one in self._later):
             return True
         return not is_discarded and not self._names_read.isdisjoint(map(_plain, doubt.fields))
@@ -80,17 +72,6 @@ class ReplyInspector:
         return {
             _plain(term.text) for tree in trees for term in walk(tree) if term.form is Form.NAME
         }
-
-    @cached_property
-    def _requests_pages(self) -> bool:
-        """Return whether the step is in a loop, or computes the position that it asks for."""
-        if any(one.capabilities.feeds_back for one in self._blocks):
-            return True
-        for setting in settings.of_step(self._step):
-            for label, part in zip((setting.name, *setting.parts), setting.parts, strict=False):
-                if isinstance(label, str) and not isinstance(part, str) and _POSITION.search(label):
-                    return True
-        return False
 
 
 def _plain(name: str) -> str:

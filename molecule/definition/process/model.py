@@ -751,17 +751,6 @@ class WriteOrder:
     has_messages: bool = False
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class PartialWrite:
-    """A replacement whose list may lack rows, which only its execution can show."""
-
-    has_trigger_rows: bool
-    replaces_table: bool
-    warning: str
-    refusal: str
-    """The reason to fail if the trigger has divided its rows, or "" if a part may be right."""
-
-
 @dataclass(frozen=True, slots=True)
 class ProcessDefinition:
     """A complete process. `connections` and `tables` are the names of those it uses."""
@@ -804,7 +793,8 @@ class ProcessDefinition:
     restarts: Restarts = field(default_factory=Restarts, init=False, compare=False, repr=False)
     batching: BatchingPlan = field(default=BatchingPlan(), kw_only=True)
     write_order: WriteOrder = field(default_factory=WriteOrder, kw_only=True, compare=False)
-    partial_writes: Mapping[str, PartialWrite] = field(default_factory=dict, kw_only=True)
+    partial_writes: Mapping[str, str] = field(default_factory=dict, kw_only=True)
+    """Why each step that would replace rows with a part of a list fails, in a stored version."""
     empty_replacements: Mapping[str, str] = field(default_factory=dict, kw_only=True)
     """The warning of each replacement for a run in which an empty list leaves its old rows."""
     row_shape: RowShape | None = field(default=None, kw_only=True)

@@ -69,11 +69,19 @@ WARNING_CODES: Final = {
     "ignored_transaction": (
         "delete the code, and replace the steps for BEGIN and COMMIT with a `transaction` block"
     ),
+    "incomplete_list": (
+        "delete the code, and read with `http.paginate` and `more: false` or `total: false` if a "
+        "part of the list is enough"
+    ),
     "misread_date": "delete the code, because `$toMillis` now fails for a date that does not fit",
     "missing_effect_key": "write `missing_once_per`",
     "repeated_append": "write `missing_once_per`",
     "omitted_column": "delete the code, because a file now has a column for each mapped field",
     "partial_record": "delete the code, because a record is now set aside with its failed part",
+    "partial_replacement": (
+        "delete the code, and set `if_incomplete: replace` on the write if a part of a list may "
+        "replace its target"
+    ),
     "returned_file": "delete the code, and set `if_same_name: newest` on the trigger",
     "shared_catch": "delete the code, and set `each: false` if the `try` must catch all or nothing",
     "shared_session": "delete the code, because runs that rely on a session now take turns",
@@ -81,6 +89,7 @@ WARNING_CODES: Final = {
         "delete the code, and set `partial: true` on the mapping if an update must leave a field "
         "alone whose key the input lacks"
     ),
+    "undeclared_delete": "delete the code, and set `write_kind` on the statement",
 }
 """The upgrade step for each removed code of `accept_warnings`."""
 

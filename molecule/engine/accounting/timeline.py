@@ -32,11 +32,6 @@ def record(run: Run, frame: Running | Streamed | Effects | Paused) -> None:
             received = frame.sequence.count
             produced = sum(one.count for one in frame.outputs.values())
             duration_us = max(0, run.now_ms - started_at_ms) * 1_000
-    if produced < received and (steps := run.process.definition.progress.undeclared.get(node.path)):
-        run.warnings[node.path] = (
-            f"warning: if step {steps[0]} empties the target, it now lacks the dropped duplicates, "
-            "including the rows of failed runs; set that step's `write_kind` to `clear` or `append`"
-        )
     note = StepNote(
         node.path,
         node.type,

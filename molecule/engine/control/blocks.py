@@ -146,7 +146,7 @@ def on_child_ended(run: Run, block: Scope, child: Sequence) -> None:
             _feedback_iteration_ended(run, block, child)
         case Repeat():
             _repeat_iteration_ended(run, block, child)
-        case Branches() if failure := source_path.incomplete(run, block, child):
+        case Branches() if failure := source_path.incomplete(block, child):
             del block.active[child.name]
             _fail(run, block, failure)
         case Branches():

@@ -2,9 +2,7 @@
 
 from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.data.lists.document_lists import DocumentList
-from molecule.definition.analysis import step_roles
 from molecule.definition.process.join_sources import SOURCE
-from molecule.engine.flow.completeness import short_lists
 from molecule.engine.flow.whole_list_operations import INCOMPLETE
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.state.frames import Branches, Sequence
@@ -26,15 +24,12 @@ def documents_for(run: Run, block: Branches, name: str, inputs: DocumentList) ->
     return DocumentList([Document(start, {}, properties=properties)])
 
 
-def incomplete(run: Run, block: Branches, ended: Sequence) -> Failure | None:
+def incomplete(block: Branches, ended: Sequence) -> Failure | None:
     """Return a failure if the path that has ended is a source that lacks rows."""
     if not block.node.capabilities.joins_source or ended.name != SOURCE:
         return None
     # A list also inherits `is_incomplete` from the list around it.
-    problem = "a document failed" if ended.is_incomplete and not ended.first else ""
-    for step in step_roles.nested(ended.steps):
-        problem = problem or short_lists.reported(run, step)
-    if not problem:
+    if not ended.is_incomplete or ended.first:
         return None
-    message = f"the source is incomplete, so its missing rows would look like no match: {problem}"
+    message = "a document of the source failed, so its missing rows would look like no match"
     return Failure(ErrorClass.PERMANENT, INCOMPLETE, message, block.node.path)

@@ -47,6 +47,9 @@ from molecule.model.effect import ErrorClass
 
 def start(run: Run, sequence: Sequence, node: StepNode, *, is_loose: bool) -> None:
     """Start the step. With `is_loose`, its input is long enough to be packed into batches."""
+    if node.kind == "operation" and (failure := whole_list_operations.partial_list(run, node)):
+        run.fail_step(sequence, failure)
+        return
     in_batches = False
     if is_loose or (run.load is not None and sequence.documents.has_batches):
         if unpacking.needs_documents(sequence, node):
@@ -160,9 +163,6 @@ def _start_as_batches(run: Run, sequence: Sequence, node: StepNode) -> None:
 
 
 def _start_requests(run: Run, sequence: Sequence, node: StepNode) -> None:
-    if node.capabilities.handles_files and run.held.missing.get(node.path):
-        run.fail_step(sequence, whole_list_operations.partial_file(node))
-        return
     sequence.inner = operation = Effects(sequence, node, started_at_ms=run.now_ms)
     operation.batching = batch_writes.batching_for(run, sequence, node)
     operation.joint = joint_writes.initial_state(run, node)

@@ -12,6 +12,7 @@ from molecule.definition.process.model import StepNode
 from molecule.engine.flow import step_contexts
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.state.frames import Foreach, Sequence, Streamed
+from molecule.engine.state.run_state import Run
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 
@@ -37,13 +38,16 @@ def join(sequence: Sequence, node: StepNode) -> Failure | None:
     return None
 
 
-def partial_file(node: StepNode) -> Failure:
-    """Return the failure of a step that would overwrite a file after a failed read."""
-    message = (
-        "an earlier read failed or was incomplete, so the file would lose rows; fix that read, or "
-        "set `accept_warnings: [partial_replacement]` on this step to write the remaining rows"
-    )
-    return Failure(ErrorClass.PERMANENT, INCOMPLETE, message, node.path)
+def partial_list(run: Run, node: StepNode) -> Failure | None:
+    """Return a failure if the operation would replace rows with a part of their list."""
+    message = run.process.definition.partial_writes.get(node.path)
+    # A table's replacement and `diff` check their own lists.
+    if run.held.missing.get(node.path) and not (node.joins_rows or node.spec.per == "list"):
+        message = (
+            "an earlier read failed, so the target would lose its rows; fix that read, or set "
+            "`if_incomplete: replace` to write the remaining rows"
+        )
+    return Failure(ErrorClass.PERMANENT, INCOMPLETE, message, node.path) if message else None
 
 
 def incomplete(sequence: Sequence, node: StepNode) -> Failure | None:

@@ -13,7 +13,6 @@ from molecule.engine.flow import selection, step_accounting
 from molecule.engine.flow.completeness import (
     discarded_fields,
     reply_inspection,
-    short_lists,
     step_warnings,
 )
 from molecule.engine.recovery import repeated_changes
@@ -41,8 +40,6 @@ def on_reply(run: Run, frame: Effects, reply: Reply) -> None:
         reply_inspection.inspect(run, frame.node, frame.request, reply, given)
     if discarded_results.MARK in reply.detail:
         discarded_fields.report_nested(run, frame.node, reply.detail)
-    if short_lists.MARK in reply.detail:
-        short_lists.report(run, frame.node, reply.detail)
     for mark in (step_warnings.VALUE_NOT_STORED, step_warnings.UNFINISHED_WRITES):
         if mark in reply.detail:
             step_warnings.report(run, frame.node, reply.detail, mark)

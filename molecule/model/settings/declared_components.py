@@ -9,16 +9,25 @@ COMPONENTS: Final[dict[str, int]] = {}
 
 FIELDS: Final[dict[tuple[str, str], int]] = {
     ("approval", "on_reject"): 13,
+    ("delta.write", "if_incomplete"): 13,
     ("delta.write", "time_zone"): 13,
+    ("file.write", "if_incomplete"): 13,
+    ("ftp.write", "if_incomplete"): 13,
     ("http.listen", "dedup=none"): 13,
     ("hubspot.upsert", "partial"): 13,
+    ("iceberg.write", "if_incomplete"): 13,
     ("iceberg.write", "time_zone"): 13,
     ("map", "partial"): 13,
+    ("object.put", "if_incomplete"): 13,
     ("salesforce.update", "partial"): 13,
     ("salesforce.upsert", "partial"): 13,
+    ("sftp.write", "if_incomplete"): 13,
+    ("smb.write", "if_incomplete"): 13,
+    ("snowflake.write", "if_incomplete"): 13,
     ("snowflake.write", "time_zone"): 13,
     ("sql.call", "time_zone"): 13,
     ("sql.delete", "time_zone"): 13,
+    ("sql.execute", "if_incomplete"): 13,
     ("sql.execute", "time_zone"): 13,
     ("sql.insert", "time_zone"): 13,
     ("sql.lookup", "time_zone"): 13,
@@ -26,6 +35,7 @@ FIELDS: Final[dict[tuple[str, str], int]] = {
     ("sql.replace", "time_zone"): 13,
     ("sql.upsert", "partial"): 13,
     ("sql.upsert", "time_zone"): 13,
+    ("sql.write", "if_incomplete"): 13,
     ("sql.write", "time_zone"): 13,
 }
 

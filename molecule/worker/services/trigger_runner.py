@@ -53,7 +53,6 @@ from molecule.model.naming.ids import Digest
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.model.types.typed_values import plain
 from molecule.telemetry import activity, logs
-from molecule.triggers.list_parts import PartMarker
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.attempts.runner import Services
@@ -93,7 +92,7 @@ class TriggerRunner(TriggerContext):
     _process_stamper: ProcessStamper | None = None
     _has_external_source = True
     _polls_queue = False
-    _repeats_keys = _takes_tags = _polls_regularly = False
+    _repeats_keys = _takes_tags = False
     _source: str | None = None
     _refusal: c.ReportRefusal | None = None
     """The refusals of which the cluster has not been notified yet."""
@@ -115,7 +114,6 @@ class TriggerRunner(TriggerContext):
         self._watch: Watch | None = None
         self.finish_input: Callable[[], Awaitable[None]] | None = None
         """The function that the running trigger has passed to `on_drain`."""
-        self._parts: PartMarker | None = None
         self._throttle = TriggerThrottle("", Spec(""), services.limits)
         self._now_s = time.monotonic
         self.tables: Mapping[str, Table] = {}
@@ -172,7 +170,6 @@ class TriggerRunner(TriggerContext):
                 raise Unavailable(opened.process.hold)
             node = opened.process.definition.trigger
             self._takes_tags = node.capabilities.takes_tagged_values
-            self._polls_regularly = node.capabilities.polls_regularly
             # A listener's polls make no calls, so they prove nothing about its connection.
             connection = opened.process.connections.get(node.connection or "")
             is_called = connection is not None and not network_dependencies.listener_of(connection)
@@ -181,7 +178,8 @@ class TriggerRunner(TriggerContext):
             self._throttle = TriggerThrottle(
                 node.type, node.spec, self._limits, is_batched=is_batched
             )
-            if self._polls_regularly:  # Any other trigger may block until its next event.
+            # Any other trigger may block until its next event.
+            if node.capabilities.polls_regularly:
                 self.health.expect_poll(at_ms=0)
             backoff = opened.login_backoff((node.connection,) if node.connection else ())
             if backoff is not None:
@@ -196,8 +194,6 @@ class TriggerRunner(TriggerContext):
             self.stamper = self._process_stamper = stamper
             self._polls_queue = node.capabilities.polls_cluster_queue
             self._has_external_source = not (self._polls_queue or node.capabilities.is_schedule)
-            risks = opened.process.definition.partial_writes.values()
-            self._parts = PartMarker() if any(one.has_trigger_rows for one in risks) else None
             self.tables = opened.process.tables
             destinations = Destinations(opened.process)
             self.destinations = destinations.addresses()
@@ -307,10 +303,6 @@ class TriggerRunner(TriggerContext):
         were cancelled.
         """
         await self._send_refusals()
-        if self._parts is not None:
-            submissions = self._parts.mark(submissions, group)
-            if not self._polls_regularly:  # It need not call `wait` between its lists.
-                self._parts.end_list()
         if self._predecessor_query and any(one.stamp.concurrency_key for one in submissions):
             await self._wait_for_predecessors()
         # Uploaded parts expire unless an execution refers to them, so `keep` waits for those.
@@ -513,8 +505,6 @@ class TriggerRunner(TriggerContext):
 
     async def wait(self, seconds: float) -> None:
         """Sleep between two polls, which also marks the current poll as finished."""
-        if seconds and self._parts is not None:
-            self._parts.end_list()
         await self._send_refusals()
         if self.health.end_poll(now_ms=self.now_ms()):
             self._record_source_success()

@@ -1,4 +1,4 @@
-"""A paged list is complete, or its step fails or warns."""
+"""A paged list is complete, or its step fails."""
 
 import json
 import random
@@ -7,13 +7,9 @@ import re
 import pytest
 import yaml
 
-from molecule.config import Limits
-from molecule.definition.authoring import process_warnings
-from molecule.definition.process.parser import parse_process
 from molecule.model.errors import StepError
 from molecule.sdk import testing
 from tests.fakes.scripted_http import run, serving
-from tests.unit.rehearsal.case_runner import REGISTRY
 
 CURSOR = {"by": "cursor", "next": "paging.next_cursor", "parameter": "offset"}
 TYPO = CURSOR | {"next": "paging.next"}
@@ -50,7 +46,7 @@ async def api():
 
 async def read(api, **fields):
     reply = await run(api.client, "http.paginate", **{"path": "/", "items": "items"} | fields)
-    return list(reply.values), reply.detail.partition("warning: ")[2]
+    return list(reply.values)
 
 
 @pytest.mark.parametrize("style", [{"by": "page"}, {"by": "offset"}, CURSOR])
@@ -60,14 +56,15 @@ async def test_filtered_pages_give_each_item_once(api, style, declared):
     gaps = [set(range(10, 20)), set(range(10)), set(range(10, 40)), {3}, {13, 45}]
     for api.hidden in gaps + [set(generator.sample(range(10, 50), 12)) for _ in range(10)]:
         visible = [one for one in api.rows if one["id"] not in api.hidden]
-        assert await read(api, **style, **declared) == (visible, ""), api.hidden
+        assert await read(api, **style, **declared) == visible, api.hidden
 
 
 @pytest.mark.parametrize(
     ("fields", "problem"),
     [
         (TYPO | {"more": "has_more"}, "after 10 items .* page 1 names no next page; check `next`"),
-        (TYPO | {"total": "total"}, "only 10 of 50 items"),
+        (TYPO | {"total": "total"}, "further pages after 10 items"),
+        ({"by": "page", "more": "$count(items) = 100"}, "only 10 of 50 items"),
         ({"more": "has_more"}, "no `Link` header"),
         ({"by": "page", "first": 2, "total": "total"}, "only 40 of 50"),
         ({"by": "page", "parameter": "p"}, "pages repeat"),
@@ -85,9 +82,8 @@ async def test_a_server_that_stops_serving_is_noticed(api, by):
     api.cap = 30
     with pytest.raises(StepError, match="only 30 of 50"):
         await read(api, by=by, total="total")
-    items, warning = await read(api, by=by, more="has_more")
-    assert items == rows(30)
-    assert "only 30 of 50" in warning
+    with pytest.raises(StepError, match="only 30 of 50"):
+        await read(api, by=by, more="has_more")
     api.rows = rows(5_000)
     with pytest.raises(StepError, match=r"after 30 items .* is empty"):
         await read(api, by=by, more="has_more")
@@ -95,17 +91,16 @@ async def test_a_server_that_stops_serving_is_noticed(api, by):
 
 @pytest.mark.parametrize("fields", [{}, TYPO])
 @pytest.mark.parametrize("evidence", ["has_more", "total", "paging"])
-async def test_undeclared_evidence_warns(api, fields, evidence):
+async def test_undeclared_evidence_fails(api, fields, evidence):
     api.fields = {evidence}
-    items, warning = await read(api, **fields)
-    assert items == rows(10)
-    assert re.search("further pages|only 10 of 50", warning)
+    with pytest.raises(StepError, match=r"further pages|only 10 of 50"):
+        await read(api, **fields)
 
 
 @pytest.mark.parametrize(
     ("fields", "expected"),
     [
-        ({"more": "false", "total": "false"}, rows(10)),
+        ({"more": "false"}, rows(10)),
         ({"by": "page", "more": "items[-1].id < 15", "total": "false"}, rows(20)),
         ({"by": "page", "first": 4}, rows(20, 30)),
         ({"by": "offset", "first": 30, "total": "total"}, rows(20, 30)),
@@ -114,21 +109,21 @@ async def test_undeclared_evidence_warns(api, fields, evidence):
     ],
 )
 async def test_a_limit_of_the_author_applies(api, fields, expected):
-    assert await read(api, **fields) == (expected, "")
+    assert await read(api, **fields) == expected
 
 
 async def test_a_moving_total_is_no_error(api):
     api.before = {2: lambda: api.rows.insert(0, {"id": -1})}
-    assert await read(api, by="offset", total="total") == (rows(50), "")
+    assert await read(api, by="offset", total="total") == rows(50)
     api.rows, api.before = rows(50), {len(api.requests) + 2: lambda: api.rows.pop(0)}
-    assert await read(api, by="offset", total="total") == (rows(50), "")
+    assert await read(api, by="offset", total="total") == rows(50)
 
 
 async def test_equal_records_are_kept(api):
     api.rows = [*rows(10), *rows(10, 9)]
-    assert await read(api, by="offset") == (api.rows, "")
+    assert await read(api, by="offset", total="false") == api.rows
     api.rows = [{"id": 1}] * 30
-    assert await read(api, by="offset") == (api.rows, "")
+    assert await read(api, by="offset") == api.rows
 
 
 @pytest.mark.parametrize("header", [{"X-WP-Total": "3"}, {"X-WP-TotalPages": "2"}])
@@ -136,7 +131,7 @@ async def test_a_refusal_after_the_announced_end_ends_the_list(api, header):
     api.respond(rows(2), **header)
     api.respond(rows(1, 2), **header)
     api.respond({"code": "rest_post_invalid_page_number"}, 400)
-    assert await read(api, by="page", items="$") == (rows(3), "")
+    assert await read(api, by="page", items="$") == rows(3)
     api.respond(rows(2), **header)
     api.respond({}, 400)
     with pytest.raises(StepError, match="400"):
@@ -174,56 +169,18 @@ async def test_a_query_for_each_page_passes_the_limit_of_one_query(api):
 
     api.answer = answer
     own = {name: fields[name] for name in fields.keys() - {"id", "type", "connection"}}
-    assert await read(api, **own) == (customers, "")
+    assert await read(api, **own) == customers
     columns = json.dumps({"type": "map", "to": save["values"]})
     assert testing.run_step(columns, customers[0]) == [{"id": "1", "name": None}]
 
 
-READ = "{id: read, type: http.paginate, connection: api, path: /, items: items%s}"
-REPLACE = "{id: save, type: sql.replace, connection: db, table: t}"
-UPSERT = "{id: save, type: sql.upsert, connection: db, table: t, match: [id]}"
-DIFF = "{id: changes, type: diff, by: id}"
-DELETE = "{id: save, type: sql.delete, connection: db, table: t, match: [id]}"
-
-
-def parsed(fields, *later):
-    text = f"molecule: 2\nprocess: p\nsteps: [{', '.join((READ % fields, *later))}]"
-    return parse_process(text.encode(), "p.yaml", REGISTRY, Limits())
-
-
-@pytest.mark.parametrize(
-    ("fields", "later", "fails"),
-    [
-        ("", [REPLACE], True),
-        ("", [DIFF, DELETE], True),
-        (", by: cursor, next: paging.next, query: {limit: 10}", [REPLACE], True),
-        (", query: {limit: 10}", [REPLACE], False),
-        ("", [UPSERT], False),
-        ("", [DIFF, UPSERT], False),
-    ],
-)
-async def test_undeclared_evidence_fails_before_a_deletion(api, fields, later, fails):
-    step = parsed(fields, *later).definition.steps[0].component
+async def test_a_checkpoint_resumes_with_fields_that_are_no_longer_read(api):
+    step = testing.make_step(
+        "{type: http.paginate, connection: api, by: page, path: /, items: items}"
+    ).component
     request = step.prepare(testing.make_document({}), testing.make_context())
-    perform = step.perform(api.client, request, testing.make_call())
-    if fails:
-        with pytest.raises(StepError, match="the list is incomplete"):
-            await perform
-    else:
-        assert "warning: there are further pages" in (await perform).detail
-
-
-@pytest.mark.parametrize(
-    ("fields", "later", "warns"),
-    [
-        ("", UPSERT, True),
-        (", by: link", UPSERT, False),
-        (", by: page", REPLACE, True),
-        (", by: page, more: has_more", REPLACE, False),
-        (", by: page, total: false", REPLACE, False),
-    ],
-)
-def test_lint_names_a_list_that_nothing_checks(fields, later, warns):
-    result = parsed(fields, later)
-    found = process_warnings.find(result.definition, result.root, limit=100)
-    assert ("incomplete_list" in {one.code for one in found}) == warns
+    request = (await step.perform(api.client, request, testing.make_call())).next_request
+    request.body["progress"] |= {"may_be_limited": False, "has_equal_neighbors": False}
+    assert list((await step.perform(api.client, request, testing.make_call())).values) == rows(
+        10, 10
+    )

@@ -1,4 +1,4 @@
-"""A first page that announces further ones is reported. One request may be meant to get only it."""
+"""A first page that announces further ones replaces nothing."""
 
 import json
 import sqlite3
@@ -6,6 +6,7 @@ from contextlib import closing
 
 import pytest
 
+from molecule.connector_base.http.lists.first_pages import sign_of_more
 from tests.fakes.loads import Load
 from tests.fakes.scripted_http import serving
 
@@ -52,19 +53,20 @@ async def copy(request, tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("fields", "around", "ids", "message"),
+    ("fields", "around", "message"),
     [
-        (CURSOR | {"next": "nextRecordUrl"}, {"nextRecordsUrl": "/2"}, [9], "`nextRecordsUrl`"),
-        (CURSOR | {"next": "ofset"}, {"offset": "itr1"}, [9], "`ofset` is missing, but `offset`"),
-        (CURSOR | {"next": "after"}, {"offset": "itr1"}, [1, 2], "`offset` has a value"),
-        (CURSOR | {"next": "after"}, {"done": False}, [1, 2], "`done` is false"),
-        (REQUEST, {"has_more": True}, [1, 2], "only one page"),
-        (REQUEST | {"query": {"limit": "2"}}, {"has_more": True}, [1, 2], "only one page"),
+        (CURSOR | {"next": "nextRecordUrl"}, {"nextRecordsUrl": "/2"}, "`nextRecordsUrl`"),
+        (CURSOR | {"next": "ofset"}, {"offset": "itr1"}, "`ofset` is missing, but `offset`"),
+        (CURSOR | {"next": "after"}, {"offset": "itr1"}, "`offset` has a value"),
+        (CURSOR | {"next": "after"}, {"done": False}, "`done` is false"),
+        (REQUEST, {"has_more": True}, "only one page"),
+        (REQUEST, {"total_count": 6}, "2 of 6 items"),
+        (REQUEST | {"query": {"limit": "2"}}, {"has_more": True}, "only one page"),
     ],
 )
-async def test_a_sign_of_further_pages_is_reported(copy, fields, around, ids, message):
+async def test_a_sign_of_further_pages_fails(copy, fields, around, message):
     stored, messages = await copy(fields, ITEMS | around)
-    assert stored == ids
+    assert stored == [9]
     assert message in messages
 
 
@@ -78,7 +80,10 @@ async def test_a_sign_of_further_pages_is_reported(copy, fields, around, ids, me
         (CURSOR | {"next": "meta.after_cursor"}, {"meta": {"before_cursor": "a"}}),
         (CURSOR | {"next": "pagination.after"}, {"pagination": {"filter": "a", "page": 1}}),
         (REQUEST, {"has_more": False}),
-        (REQUEST | {"accept_warnings": ["incomplete_list"]}, {"has_more": True}),
+        (REQUEST, {"total": 250}),
+        (REQUEST, {"total_count": 2}),
+        (REQUEST | {"query": {"page": "${1}"}}, {"has_more": True}),
+        (PAGES | {"more": "false"}, {"has_more": True, "total": 6}),
     ],
 )
 async def test_a_list_of_one_page_is_stored(copy, fields, around):
@@ -90,3 +95,24 @@ async def test_an_empty_page_with_an_error_status_replaces_nothing(copy):
     ids, messages = await copy(PAGES | {"by": "page"}, ITEMS, refusal)
     assert ids == [9]
     assert "`code` has a value" in messages
+
+
+@pytest.mark.parametrize(
+    ("body", "query", "link", "sign"),
+    [
+        (ITEMS | {"page": 1, "total_pages": 3}, "", "", "it has 3 pages"),
+        (ITEMS | {"page": 3, "total_pages": 3}, "", "", ""),
+        (ITEMS | {"meta": {"next_cursor": "a"}}, "", "", "`meta.next_cursor` names a next page"),
+        (ITEMS | {"has_more": False, "next": "a"}, "", "", ""),
+        (ITEMS | {"offset": 0, "total": 5}, "", "", "it has 2 of 5 items"),
+        (ITEMS | {"has_more": True}, "limit=1", "", ""),
+        (ITEMS | {"total_count": 2}, "per_page=2", "", ""),
+        (ITEMS["items"], "per_page=2", "", "the page is full"),
+        (ITEMS["items"], "per_page=3", "", ""),
+        (ITEMS["items"], "limit=2", "", ""),
+        (ITEMS["items"], "", '</c?page=2>; rel="next"', "the `Link` header names a next page"),
+        (ITEMS["items"], "", '</c?page=1>; rel="prev"', ""),
+    ],
+)
+def test_the_signs_of_a_further_page(body, query, link, sign):
+    assert sign_of_more(body, {"link": link} if link else {}, f"GET /c?{query}") == sign

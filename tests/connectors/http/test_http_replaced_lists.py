@@ -81,6 +81,7 @@ UNSTABLE = listed(range(10), range(10, 20), [*range(21, 30), 5], total=30)
         (UNSTABLE, {"total": "total"}, "on more than one page"),
         (listed(range(10), [], range(20, 30), last_page=3, total=30), {}, "only 2 of 3 pages"),
         (UNSTABLE, {}, "on more than one page"),
+        (ends_with(20, status="busy"), {}, "only this page has `status`"),
     ],
 )
 async def test_an_incomplete_list_replaces_nothing(copy, answer, fields, problem):
@@ -92,20 +93,14 @@ async def test_an_incomplete_list_replaces_nothing(copy, answer, fields, problem
 @pytest.mark.parametrize(
     ("answer", "fields", "expected"),
     [
-        (lambda n: page(n, 20, total=140), {}, range(20)),  # The sum of the prices.
-        (lambda n: page(n, 24, total=200), {}, range(24)),
-        (lambda n: page(n, 7, total=9), {}, range(7)),
-        (lambda n: page(n, 20, total=900 - 200 * n), {}, range(20)),
         (lambda n: page(n, 20, total=29 - n), {"total": "false"}, range(20)),
-        (listed(range(8), range(8, 18), total=20), {}, range(18)),
         (lambda n: page(n, 20, total=30, total_pages=3), {"total": "false"}, range(20)),
-        (lambda n: page(n, total=30, total_pages=3), {"more": "items[-1].id < 15"}, range(20)),
-        (lambda n: page(n, total=30), {"items": "$list(items[id % 10 < 5 and id < 9])"}, range(5)),
-        (lambda _: page(1, total=30), {"by": "link", "query": {"limit": 10}}, range(10)),
+        (lambda n: page(n, total=30, total_pages=3), {"more": "false"}, range(10)),
         (lambda n: page(n, 20, total=20, total_pages=3), {}, range(20)),
         (lambda n: page(n + 1, first=n == 0, totalPages=3), {"first": 0}, range(30)),
         (lambda n: page(n, errmsg="ok", error={"code": 0}), {}, range(30)),
-        (ends_with(20, message="No more results"), {}, range(20)),
+        (ends_with(20, message="No more results"), {"detect_errors": False}, range(20)),
+        (lambda n: page(n, 20, total=900 - 200 * n), {}, range(20)),
         (ends_with(25, error="out of range"), {}, range(25)),
         (ends_with(20, error="out of range"), {"detect_errors": False}, range(20)),
         (listed([1, 1, 2], [3, 2, 4], total=6), {"total": "total"}, [1, 1, 2, 2, 3, 4]),
@@ -119,19 +114,24 @@ async def test_a_right_job_still_replaces_its_table(copy, answer, fields, expect
 
 
 @pytest.mark.parametrize(
-    ("answer", "fields", "count", "warning"),
+    ("answer", "fields", "count"),
     [
-        (lambda n: page(n, 20, total=250), {}, 20, "only 20 of 250 items"),  # Prices and taxes.
-        (lambda _: page(1, total=80), {"by": "link"}, 10, "only 10 of 80 items"),
-        (lambda n: page(n, 20, total_count=900), {}, 20, "only 20 of 900 items"),  # Unfiltered.
-        (lambda n: page(n, 20, page_count=40), {}, 20, "has 40 pages"),  # A document's comments.
-        (lambda n: page(n, 20, page_count=3), {}, 20, "only 2 of 3 pages"),
+        (lambda n: page(n, 20, total=140), {}, 20),  # The sum of the prices.
+        (lambda n: page(n, 7, total=9), {}, 7),
+        (listed(range(8), range(8, 18), total=20), {}, 18),
+        (lambda n: page(n, total=30), {"items": "$list(items[id < 5])"}, 5),
+        (lambda _: page(1, total=30), {"by": "link", "query": {"limit": 10}}, 10),
+        (lambda n: page(n, 20, total_count=900), {}, 20),  # Unfiltered.
+        (lambda n: page(n, 20, page_count=40), {}, 20),  # A document's comments.
+        (lambda n: page(n, 20, page_count=3), {}, 20),
+        (listed(range(10), range(9, 19)), {}, 19),
     ],
 )
-async def test_a_number_that_may_be_no_count_only_warns(copy, answer, fields, count, warning):
-    ids, error, warnings = await copy(answer, **fields)
-    assert (ids, error) == (list(range(count)), "")
-    assert warning in warnings
+async def test_a_number_counts_the_items_unless_the_author_denies_it(copy, answer, fields, count):
+    ids, error, _ = await copy(answer, **fields)
+    assert (ids, "`total: false`" in error) == (OLD, True)
+    ids, error, _ = await copy(answer, **fields, total="false")
+    assert (set(ids), error) == (set(range(count)), "")
 
 
 @pytest.mark.parametrize(("limit", "expected"), [({}, OLD), ({"top": 10}, list(range(10)))])
@@ -139,10 +139,6 @@ async def test_a_capped_odata_query_replaces_nothing(copy, limit, expected):
     query = {"type": "odata.query", "entity_set": "Items"} | limit
     ids, error, _ = await copy(lambda _: {"value": items(range(10)), "@odata.count": 30}, **query)
     assert (ids, "only 10 of 30" in error) == (expected, not limit)
-
-
-async def test_an_unusual_empty_page_is_reported(copy):
-    assert "only this page has `status`" in (await copy(ends_with(20, status="busy")))[2]
 
 
 @pytest.mark.parametrize(

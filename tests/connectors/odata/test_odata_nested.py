@@ -92,16 +92,17 @@ async def test_an_expansion_is_bounded_and_stays_under_the_service_root(fake):
 
 
 @pytest.mark.parametrize(
-    ("fields", "warns"), [({}, True), ({"top": 2}, False), ({"options": {"$skip": 3}}, False)]
+    ("fields", "fails"), [({}, True), ({"top": 2}, False), ({"options": {"$skip": 3}}, False)]
 )
-async def test_a_query_is_checked_against_its_count(fake, fields, warns):
+async def test_a_query_is_checked_against_its_count(fake, fields, fails):
     first = page(fake, [{"No": 1}], "Items?p=2")
     (first["d"] if fake.is_v2 else first)["__count" if fake.is_v2 else "@odata.count"] = "5"
     fake.respond(first)
     fake.respond(page(fake, [{"No": 2}]))
-    reply = await run(fake, "query", **fields)
-    assert reply.values == ({"No": 1}, {"No": 2})
-    assert ("warning: the pages hold only 2 of 5" in reply.detail) == warns
+    if fails:
+        assert "the pages hold only 2 of 5" in (await failure(fake, "query")).message
+    else:
+        assert (await run(fake, "query", **fields)).values == ({"No": 1}, {"No": 2})
 
 
 async def test_a_query_whose_pages_repeat_fails(fake):

@@ -245,9 +245,8 @@ async def test_a_test_case_answers_for_the_application():
     assert [result.problems for result in report.results] == [()]
 
 
-async def test_a_list_that_must_be_whole_fails_on_signs_of_further_pages():
+async def test_a_list_fails_on_signs_of_further_pages():
     step = desk.opened(build("type: app.tickets.list")).steps[0].component
-    step.require_whole_list()
     async with desk.serving({"tickets": [{"id": 1}], "has_more": True}) as server:
         client = make_client("http", f"{{base_url: '{server.url}', tls: 'off'}}")
         await client.open()

@@ -22,6 +22,9 @@ for n in range(state.get("next", 0), %d):
     emit("STATE", value={"next": n + 1})
 """
 BY_STREAM = "{id: w, type: sql.write, connection: db, table: '${$trigger.stream}', mode: replace}"
+FILTERED = "{id: f, type: filter, if: id < 5}, " + REPLACE
+READ_BACK = LOOKUP.replace("id: find", "id: back")
+PARTS = ", if_incomplete: replace}"
 
 
 async def sync(client, cluster, *steps, more="", **context):
@@ -34,7 +37,7 @@ async def sync(client, cluster, *steps, more="", **context):
     return [len(one.documents) for one in cluster.executions.values()]
 
 
-@pytest.mark.parametrize("write", [REPLACE, BY_STREAM])
+@pytest.mark.parametrize("write", [REPLACE, BY_STREAM, FILTERED, f"{REPLACE}, {READ_BACK}"])
 async def test_every_sync_has_all_rows(scripted, write):
     client, cluster = await scripted(TAP % 2_500), testing.FakeCluster(finished=True)
     assert await sync(client, cluster, LOOKUP, write) == [2_500]
@@ -54,7 +57,7 @@ async def test_an_incomplete_stream_starts_no_execution(scripted, tap):
 async def test_a_staging_table_still_gets_batches(scripted):
     merge = "{id: merge, type: sql.execute, connection: db, statement: CALL merge_staged()}"
     sizes = await sync(
-        await scripted(TAP % 2_500), testing.FakeCluster(finished=True), REPLACE, merge
+        await scripted(TAP % 2_500), testing.FakeCluster(finished=True), REPLACE[:-1] + PARTS, merge
     )
     assert sum(sizes) == 2_500
     assert max(sizes) <= 1_000
@@ -63,14 +66,13 @@ async def test_a_staging_table_still_gets_batches(scripted):
 @pytest.mark.parametrize(
     "steps",
     [
-        "{id: w, type: sql.replace, connection: db, table: t, where: {id: id}}",
-        "{id: f, type: filter, if: id < 5}, " + REPLACE.replace("}", ", if_empty: keep}"),
-        REPLACE + ", {id: use, type: http.request, connection: api, method: POST, path: /import}",
-        REPLACE + ", " + LOOKUP,
+        REPLACE[:-1] + ", where: {id: id}, if_empty: keep" + PARTS,
+        REPLACE[:-1] + PARTS + ", {id: use, type: http.request, connection: api, method: POST}",
+        REPLACE[:-1] + PARTS + ", " + LOOKUP,
     ],
-    ids=["by parent", "filtered", "imported", "read back"],
+    ids=["by parent", "imported", "read back"],
 )
-async def test_a_long_stream_is_divided_if_that_may_lose_nothing(scripted, steps):
+async def test_a_long_stream_is_divided_if_the_author_accepts_parts(scripted, steps):
     sizes = await sync(await scripted(TAP % 10_002), testing.FakeCluster(finished=True), steps)
     assert sum(sizes) == 10_002
 
@@ -78,9 +80,10 @@ async def test_a_long_stream_is_divided_if_that_may_lose_nothing(scripted, steps
 async def test_an_incremental_stream_keeps_its_state(scripted):
     client, cluster = await scripted(TAP % 2_500), testing.FakeCluster(finished=True)
     more = "replication_keys: {orders: id}"
-    await sync(client, cluster, BY_STREAM, more=more)
+    write = BY_STREAM[:-1] + PARTS
+    await sync(client, cluster, write, more=more)
     later = {"activated_at_ms": 10**9, "clock_ms": 2 * 10**9}
-    assert await sync(client, cluster, BY_STREAM, more=more, **later) == [2_500]
+    assert await sync(client, cluster, write, more=more, **later) == [2_500]
 
 
 @pytest.mark.parametrize(

@@ -70,8 +70,6 @@ async def test_a_run_warns_if_an_empty_list_leaves_the_old_rows(db, steps):
         [READ, WRITE % "where: {id: id}, accept_warnings: [skipped_replacement]"],
         [READ, WRITE % "where: {id: id}, children: lines"],
         [READ, WRITE % "where: {id: id}, when: $trigger.period = 2"],
-        [READ, "{id: new, type: diff, by: id}", BY_ROW],
-        [READ, "{id: new, type: dedup, key: id, window: 1d}", BY_ROW],
         [
             "{id: list, type: file.list, connection: files, pattern: '*.csv'}",
             "{id: read, type: file.read, connection: files, path: '${path}', format: csv}",

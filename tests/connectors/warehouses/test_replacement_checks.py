@@ -30,7 +30,7 @@ def parsed(steps, trigger="{type: manual}"):
     ],
 )
 def test_a_part_of_the_rows_cannot_replace_a_table(trigger):
-    assert "only the last of them" in str(parsed(REPLACE, trigger).findings)
+    assert "would remove all other rows" in str(parsed(REPLACE, trigger).findings)
     assert not parsed(f"{READ}, {REPLACE}", trigger).findings
 
 

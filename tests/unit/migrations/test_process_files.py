@@ -300,6 +300,11 @@ def test_the_command_names_the_lines_that_need_a_decision(tmp_path):
 
 MAP = {"id": "m", "type": "map", "to": {"a": "b"}}
 SAVE = {"id": "s", "type": "sql.upsert"}
+PARTS, REPLACES = {"accept_warnings": ["partial_replacement"]}, {"if_incomplete": "replace"}
+CHANGES = {"id": "new", "type": "diff", "by": "id"}
+STAGE = {"id": "stage", "type": "sql.replace", "connection": "db", "table": "t"}
+CLEAR = {"id": "clear", "type": "sql.execute", "connection": "db", "write_kind": "clear"}
+FILL = STAGE | {"type": "sql.insert"}
 KEEPS, PARTIAL, VALUES = (
     {"accept_warnings": ["uncleared_field"]},
     {"partial": True},
@@ -319,6 +324,10 @@ KEEPS, PARTIAL, VALUES = (
             {"steps": [MAP | {"accept_warnings": ["shared_table"]}]},
         ),
         ({"options": {"missing_fields": "warn"}, "steps": []}, {"steps": []}),
+        ({"steps": [CHANGES, STAGE | PARTS]}, {"steps": [CHANGES, STAGE | REPLACES]}),
+        ({**PARTS, "steps": [STAGE, CLEAR]}, {"steps": [STAGE | REPLACES, CLEAR]}),
+        ({"steps": [CLEAR, CHANGES, FILL | PARTS]}, {"steps": [CLEAR | REPLACES, CHANGES, FILL]}),
+        ({"steps": [STAGE | PARTS]}, {"steps": [STAGE]}),
         (
             {"steps": [{"id": "t", "type": "try", "accept_warnings": ["shared_catch"]}]},
             {"steps": [{"id": "t", "type": "try", "each": False}]},

@@ -51,7 +51,7 @@ def test_a_list_that_its_reader_reports_as_incomplete_fails_the_join() -> None:
         answers:
           accounts:
             - {status: 200, body: {items: [{id: 7, name: Ada}], has_more: true, total: 50}}
-        expect: {state: FAILED, effects: [], error: incomplete}
+        expect: {state: FAILED, effects: [], error: incomplete_list}
     """
     assert problems(steps(PAGES.replace("by: page", "by: link") % ""), case) == []
 

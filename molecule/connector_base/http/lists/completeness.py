@@ -1,16 +1,15 @@
 """Decide after each page whether a list continues, is complete, or cannot be completed.
 
-Invariant: a list never ends quietly while its pages say that there is more. If the evidence is
-certain, the list fails. If a correct job can give the same evidence, the list gets a warning.
-Likely evidence fails a list whose missing items would be deleted, and a setting can overrule it.
+Invariant: a list never ends quietly while its pages announce more. If a sign can have another
+meaning, the error names the setting that overrules it.
 """
 
 import zlib
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, fields
 from enum import IntEnum, auto
 from functools import partial
-from typing import Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple, Self
 
 import orjson
 
@@ -33,7 +32,7 @@ class Certainty(IntEnum):
     """How far a sign of further items can be trusted."""
 
     POSSIBLE = auto()
-    """The author's own condition or limit may explain the sign."""
+    """The author's own condition holds, which is no statement of the server."""
     LIKELY = auto()
     """The server uses a common name, which the step does not declare."""
     CERTAIN = auto()
@@ -66,8 +65,6 @@ class Page:
     """Whether an undeclared field says that nothing follows."""
     total: int | None = None
     page_count: int | None = None
-    is_page_count_sure: bool = False
-    """Whether `page_count` can only describe this list, and not a document's pages, for example."""
     items: Sequence[Any] | None = None
     """The items, if they are to be compared with those of all recent pages."""
     notes: Mapping[int, Sign] = field(default_factory=dict)
@@ -76,8 +73,6 @@ class Page:
     """Evidence that pages precede this one, although it was requested as the first."""
     is_positional: bool = False
     """Whether a link has selected the page by its position, so that a deletion shifts it."""
-    may_be_limited: bool = False
-    """Whether the author's settings may leave out items on purpose."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -87,11 +82,10 @@ class Rules:
     is_counted: bool = False
     """Whether the reader computes the page numbers or offsets, so that the server marks no end."""
     is_offset: bool = False
-    total_certainty: Certainty = Certainty.POSSIBLE
-    is_total_a_count: bool = False
-    """Whether the protocol defines the total, although the step does not declare it."""
-    fails_at: Certainty = Certainty.CERTAIN
-    """The weakest evidence of missing items that is an error."""
+    has_declared_total: bool = False
+    ignores_totals: bool = False
+    deletes: bool = False
+    """Whether missing items would be deleted, so that a mere suspicion is an error too."""
     rereads: bool = False
     """Whether the reader has IDs, and reads the list again if its pages may have shifted."""
     start: int = 0
@@ -109,20 +103,23 @@ class Verdict(NamedTuple):
     repeats: int = 0
     """The number of items at the start of the page that the previous page had too."""
     problem: str = ""
-    """Why the list may be wrong, and what to do about it."""
-    is_error: bool = False
+    """Why the list is incomplete, and what to do about it."""
     steps_back: bool = False
     """Whether the next request is for an earlier position, because the pages have shifted."""
 
-    def warning(self) -> str:
-        """Return the text to append to a reply's detail. Raises `StepError` for an error."""
-        if self.is_error:
-            raise StepError(
-                f"the list is incomplete: {self.problem}",
-                error_class=ErrorClass.DATA,
-                error_code="incomplete_list",
-            )
-        return f"; warning: {self.problem} [incomplete_list]" if self.problem else ""
+    def check(self) -> None:
+        """Raise `StepError` if the list is incomplete."""
+        if self.problem:
+            raise incomplete_list(self.problem)
+
+
+def incomplete_list(problem: str) -> StepError:
+    """Return the error for a list that lacks items."""
+    return StepError(
+        f"the list is incomplete: {problem}",
+        error_class=ErrorClass.DATA,
+        error_code="incomplete_list",
+    )
 
 
 @dataclass(slots=True)
@@ -146,8 +143,6 @@ class Progress:
     highest_total: int | None = None
     last_total: int | None = None
     has_total_fallen: bool = False
-    has_equal_neighbors: bool = False
-    """Whether a page started with the previous page's last items, and they were kept."""
     has_gap: bool = False
     """Whether items followed `skipped` offsets."""
     is_end_announced: bool = False
@@ -155,10 +150,8 @@ class Progress:
     filled_pages: int = 0
     """The number of the latest page with items."""
     page_count: int | None = None
-    is_page_count_sure: bool = False
     is_filtered: bool = False
     """Whether items followed a short or empty page, so that a total may count hidden ones."""
-    may_be_limited: bool = False
     notes: list[int] = field(default_factory=list)
     """The keys of `Page.notes` on the pages with items."""
     recent: str = ""
@@ -174,6 +167,11 @@ class Progress:
     """Whether the reader has stepped back, and has not reached a new item yet."""
     needs_anchor: bool = False
     """Whether the next page must have a known item, to prove that the step back was long enough."""
+
+    @classmethod
+    def restore(cls, state: Mapping[str, Any]) -> Self:
+        """Return the progress that a checkpoint holds."""
+        return cls(**{one.name: state[one.name] for one in fields(cls) if one.name in state})
 
     @property
     def count(self) -> int:
@@ -214,9 +212,7 @@ class Progress:
             return self._after_repeat(page, rules, was_short=was_short)._replace(repeats=repeats)
         verdict = self._decide(page, rules, may_probe=may_probe)
         doubt = self._check_edges(page, rules, may_have_failed=not (verdict.continues or was_over))
-        if doubt.is_error or not (verdict.problem or verdict.is_error):
-            verdict = doubt._replace(continues=verdict.continues)
-        return verdict._replace(repeats=repeats)
+        return (doubt if doubt.problem else verdict)._replace(repeats=repeats)
 
     def without_repeats(self, items: list[Any]) -> list[Any]:
         """Return the latest page's new items. Without IDs, equal items may be different records."""
@@ -232,7 +228,7 @@ class Progress:
         if self.is_catching_up and is_anchored:
             self.last_total = page.total or self.last_total
             return None
-        is_count = rules.total_certainty is Certainty.CERTAIN or removed < self.largest_size
+        is_count = rules.has_declared_total or removed < self.largest_size
         can_step = (
             (rules.is_counted or (page.is_positional and not self.is_catching_up))
             and bool(self.recent)
@@ -260,8 +256,7 @@ class Progress:
         if page.earlier is not None:
             return Verdict(
                 problem=f"page 1 is not the first ({page.earlier.description}); set `first: 0`, "
-                "or `first: 1` to confirm it",
-                is_error=page.earlier.certainty >= rules.fails_at,
+                "or `first: 1` to confirm it"
             )
         if page.size or not may_have_failed or self.count + rules.start == self.last_total != 0:
             return Verdict()
@@ -269,14 +264,12 @@ class Progress:
         sign = max(new, key=lambda one: one.certainty, default=None)
         # Many servers remark on the end of a list, so another field matters only to a deletion.
         if sign is None or (
-            sign.certainty is Certainty.POSSIBLE
-            and not (self.items and rules.fails_at is Certainty.LIKELY)
+            sign.certainty is Certainty.POSSIBLE and not (self.items and rules.deletes)
         ):
             return Verdict()
         return Verdict(
             problem=f"page {self.pages} is empty, but {sign.description}, so it may report a "
-            "failure; if the API always ends its lists like this, set `detect_errors: false`",
-            is_error=sign.certainty >= rules.fails_at,
+            "failure; if the API always ends its lists like this, set `detect_errors: false`"
         )
 
     def _decide(self, page: Page, rules: Rules, *, may_probe: bool) -> Verdict:
@@ -300,118 +293,89 @@ class Progress:
             self.skipped += max(self.largest_size, 1) if rules.is_offset else 0
             self.is_end_announced = False
             return Verdict(continues=True)
-        advice = "if the server limits how far a list can be read, narrow the query"
+        advice = rules.total_advice
         return self._unfinished(page.more, "is empty", advice, rules)
 
     def finish(self, rules: Rules) -> Verdict:
         """Check a list that has no further page against its totals."""
-        if rules.rereads:
-            return Verdict()  # The reader calls `check_total` with the items of all its passes.
-        doubts = [
-            self.check_total(self.count, rules),
-            self._check_shifts(rules),
-            self._check_recurrences(rules),
-            self._check_page_count(rules),
-        ]
-        if found := [one for one in doubts if one.problem]:
-            return max(found, key=lambda one: one.is_error)
-        if self.count + rules.start == self.last_total:
-            return Verdict()
-        if self.has_gap:
-            return Verdict(
-                problem="an empty page was skipped, and no total confirms that it hid no items; "
-                "set `total`, or page the list by a cursor"
-            )
-        if self.has_equal_neighbors:
-            return Verdict(
-                problem="a page starts with the last items of the previous one, so the list may "
-                "repeat items; sort it by its ID, or remove repeats with `distinct`"
-            )
-        return Verdict()
+        if rules.rereads or rules.ignores_totals:
+            return Verdict()  # A reader with IDs calls `shortage` with the items of all its passes.
+        # Items that are added before the current page, or removed after it, are never read.
+        change = (self.highest_total or 0) - (self.lowest_total or 0)
+        return Verdict(
+            problem=self._missing_pages(rules)
+            or self.shortage(self.count, rules, tolerance=change)
+            or self._shifts(rules)
+            or self._recurrences(rules)
+            or self._gap(rules)
+        )
 
-    def check_total(self, count: int, rules: Rules) -> Verdict:
-        """Compare a number of items with the lowest total that any page has stated."""
-        if self.lowest_total is None or self.highest_total is None:
-            return Verdict()
+    def shortage(self, count: int, rules: Rules, *, tolerance: int = 0) -> str:
+        """Describe how a number of items falls short of the lowest total that a page has stated."""
+        if self.lowest_total is None:
+            return ""
         expected = self.lowest_total - rules.start
         if rules.limit is not None:
             expected = min(expected, rules.limit)
-        if count >= expected:
-            return Verdict()
-        # Items that are added before the current page, or removed after it, are never read.
-        is_explained = expected - count <= self.highest_total - self.lowest_total
-        certainty = rules.total_certainty
-        # Any other undeclared total may be an amount of money, or ignore the request's filter.
-        if rules.is_total_a_count and self._lacks_whole_pages(expected - count):
-            certainty = max(certainty, Certainty.LIKELY)
-        return Verdict(
-            problem=f"the pages hold only {count:,} of {expected:,} items; {rules.total_advice}",
-            is_error=certainty >= rules.fails_at and not is_explained,
-        )
+        if count + tolerance >= expected:
+            return ""
+        return f"the pages hold only {count:,} of {expected:,} items; {rules.total_advice}"
 
-    def _lacks_whole_pages(self, missing: int) -> bool:
-        """Return whether the missing items are pages that were never served, not hidden ones."""
-        lowest, highest, size = self.lowest_total or 0, self.highest_total or 0, self.largest_size
-        is_steady = highest - lowest < max(size, 1)
-        if self.may_be_limited or self.is_filtered or not is_steady:
-            return False
-        if self.filled_pages <= 1:
-            return size % 10 == 0 or size == 25  # Only a usual size suggests a full page.
-        # A server stops after a full page, and a wrong `first` skips exactly one.
-        return size in (self.last_size, missing)
-
-    def _check_shifts(self, rules: Rules) -> Verdict:
-        if not self.has_total_fallen:
-            return Verdict()
+    def _shifts(self, rules: Rules) -> str:
         # Pages that are read to the end have as many items as the list has by then.
-        is_count = rules.total_certainty is Certainty.CERTAIN or (
+        is_count = rules.has_declared_total or (
             self.count + rules.start == self.last_total or self.steps_back % _STEPS_BACK_MAX > 0
         )
-        return Verdict(
-            problem="items were removed while the list was read, so the later pages have shifted "
-            "and may have hidden others; read it again, page it by a cursor, or set "
-            "`total: false` if that number is no count",
-            is_error=is_count and rules.fails_at <= Certainty.LIKELY,
+        if not (self.has_total_fallen and is_count):
+            return ""
+        return (
+            "items were removed while the list was read, so the later pages have shifted and may "
+            "have hidden others; read it again, page it by a cursor, or set `total: false` if that "
+            "number is no count"
         )
 
-    def _check_recurrences(self, rules: Rules) -> Verdict:
+    def _recurrences(self, rules: Rules) -> str:
         if not self.recurrences or self.has_equal_records:
-            return Verdict()
-        count, total = self.count + rules.start, self.lowest_total or 0
+            return ""
+        count, total = self.count + rules.start, self.lowest_total
         # If the total is reached only with the repeats, each has taken the place of another item.
-        hides_items = count - self.recurrences < total <= count
-        return Verdict(
-            problem=f"{self.recurrences:,} of the items are on more than one page, so others may "
-            "be on none; sort the list by its ID, or set `total: false` if its items can be equal",
-            is_error=hides_items and rules.fails_at <= Certainty.LIKELY,
+        if not (rules.deletes if total is None else count - self.recurrences < total <= count):
+            return ""
+        return (
+            f"{self.recurrences:,} of the items are on more than one page, so others may be on "
+            "none; sort the list by its ID, or set `total: false` if its items can be equal"
         )
 
-    def _check_page_count(self, rules: Rules) -> Verdict:
-        if not (self.page_count and self.count) or self.may_be_limited:
-            return Verdict()
+    def _missing_pages(self, rules: Rules) -> str:
+        if not (self.page_count and self.count):
+            return ""
         # A filter leaves short pages too, whereas a failure empties one among full ones.
         room = (self.filled_pages - 1) * self.largest_size + self.last_size - self.count
         empty, hidden = divmod(max(room, 0), self.largest_size)
         filled = self.filled_pages - empty
         if hidden or filled >= self.page_count or self.count == self.last_total:
-            return Verdict()
-        deletes = rules.fails_at <= Certainty.LIKELY
-        if self.is_filtered and (self.steps_back or not deletes):
-            return Verdict()
-        return Verdict(
-            problem=f"only {filled:,} of {self.page_count:,} pages have items; set `first: 0` if "
-            f"they are numbered from 0, or else {rules.total_advice}",
-            is_error=deletes and self.is_page_count_sure,
+            return ""
+        if self.is_filtered and (self.steps_back or not rules.deletes):
+            return ""
+        return (
+            f"only {filled:,} of {self.page_count:,} pages have items; set `first: 0` if they are "
+            f"numbered from 0, or else {rules.total_advice}"
+        )
+
+    def _gap(self, rules: Rules) -> str:
+        if not (self.has_gap and rules.deletes and self.last_total is None):
+            return ""
+        return (
+            "an empty page was skipped, and no total confirms that it hid no items; set `total`, "
+            "or `total: false` if the server filters its pages"
         )
 
     def _unfinished(self, sign: Sign, obstacle: str, advice: str, rules: Rules) -> Verdict:
-        is_error = sign.certainty >= rules.fails_at
-        if not is_error and (verdict := self.finish(rules)).is_error:
-            return verdict
+        if sign.certainty is Certainty.POSSIBLE:
+            return self.finish(rules)
         return Verdict(
             problem=f"there are further pages after {self.count:,} items ({sign.description}), "
-            f"but page {self.pages} {obstacle}; {advice}",
-            is_error=is_error,
+            f"but page {self.pages} {obstacle}; {advice}"
         )
 
     def _is_repeat(self, page: Page, rules: Rules) -> bool:
@@ -444,7 +408,6 @@ class Progress:
         is_surplus = page.total is not None and self.count + page.size - length == page.total
         if is_filtered or has_grown or is_surplus:
             return length
-        self.has_equal_neighbors = True
         return 0
 
     def _remember(self, items: Sequence[Any], digests: list[str], repeats: int, known: int) -> None:
@@ -465,8 +428,6 @@ class Progress:
             self.has_total_fallen |= can_shift and page.total < (self.last_total or 0)
             self._record_total(page.total)
         self.page_count = page.page_count or self.page_count
-        self.is_page_count_sure |= page.is_page_count_sure
-        self.may_be_limited = page.may_be_limited
         if page.size > repeats and self.pages:
             is_after_short = self.last_size < max(self.largest_size, page.size)
             self.is_filtered |= self.empty_pages > 0 or is_after_short
@@ -496,4 +457,4 @@ def _digest(keys: Sequence[int]) -> int:
 
 
 def _repeating(rules: Rules) -> Verdict:
-    return Verdict(problem=f"the pages repeat; {rules.next_advice}", is_error=True)
+    return Verdict(problem=f"the pages repeat; {rules.next_advice}")

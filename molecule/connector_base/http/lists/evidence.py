@@ -11,7 +11,6 @@ from molecule.connector_base.http.lists.completeness import Certainty, Sign
 _TOTAL_HEADERS: Final = ("x-total-count", "x-wp-total", "x-total", "content-range")
 _PAGE_COUNT_HEADERS: Final = ("x-wp-totalpages", "x-total-pages")
 _ENVELOPES: Final = ("meta", "links", "_links", "paging", "pagination", "meta.pagination")
-_PAGING_ENVELOPES: Final = (["paging"], ["pagination"], ["pageInfo"], ["page_info"], ["page"])
 _FURTHER_ENVELOPES: Final = ("pageInfo", "page_info", "page", "response_metadata", "info")
 _TOTALS: Final = ("totalcount", "totalelements", "totalitems", "totalresults", "@odata.count")
 _VAGUE_TOTALS: Final = ("total", "count")
@@ -69,17 +68,6 @@ class Evidence:
         ]
         return _first_count([*map(self._headers.get, _PAGE_COUNT_HEADERS), *stated])
 
-    def confirms_page_count(self, count: int, page_size: int) -> bool:
-        """Return whether a number of pages describes this list, and not a PDF file, for example."""
-        stated = [self._headers.get(name) for name in _PAGE_COUNT_HEADERS]
-        stated += [
-            value
-            for plain, (name, value) in self._fields.items()
-            if _PAGE_COUNT.fullmatch(plain) and name.split(".")[-2:-1] in _PAGING_ENVELOPES
-        ]
-        total = self.total(page_size) or 0
-        return count in map(count_of, stated) or 0 <= count * page_size - total < page_size
-
     def earlier_page(self) -> Sign | None:
         """Return the evidence that another page precedes this one."""
         for plain, (name, value) in self._fields.items():
@@ -130,11 +118,22 @@ class Evidence:
                 wording = f"`{path}` is missing, but `{names[close]}` has a value"
                 return Sign(wording, Certainty.LIKELY)
         if self._value("done") is False:
-            return Sign("`done` is false", Certainty.POSSIBLE)
+            return Sign("`done` is false", Certainty.LIKELY)
         name, offset = self._fields.get("offset", ("", None))
         if isinstance(offset, str) and offset not in ("", "0", "1"):
-            return Sign(f"`{name}` has a value", Certainty.POSSIBLE)
+            return Sign(f"`{name}` has a value", Certainty.LIKELY)
         return None
+
+    def shows_end(self, size: int) -> bool:
+        """Return whether a page that names no further one gives evidence of being the only one."""
+        counts = (count_of(self._value(name)) for name in ("total", *_TOTALS))
+        return (
+            "link" in self._headers
+            or self.flag()[0] is False
+            or size in (self.total(size), *counts)
+            or self.page_count(size) == 1
+            or any(map(_NEXT.fullmatch, self._fields))
+        )
 
     def _value(self, plain: str) -> Any:
         return self._fields.get(plain, ("", None))[1]

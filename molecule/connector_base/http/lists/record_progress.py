@@ -5,7 +5,12 @@ from dataclasses import dataclass, field
 from typing import Any, Final
 
 from molecule.connector_base.http.lists import recent_items
-from molecule.connector_base.http.lists.completeness import Progress, Rules, Verdict
+from molecule.connector_base.http.lists.completeness import (
+    Progress,
+    Rules,
+    Verdict,
+    incomplete_list,
+)
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 
@@ -38,14 +43,14 @@ class RecordProgress(Progress):
         return [one for at, one in enumerate(items) if at not in dropped]
 
     def finish(self, rules: Rules) -> Verdict:
-        """Also report repeats, unless a total confirms that they have hidden no record."""
+        """Also report the repeats that may have hidden a record, unless a total rules that out."""
         verdict = Progress.finish(self, rules)
-        if verdict.is_error or not self.dropped or self.count == self.last_total:
+        matters = self.dropped and (self.fails_on_repeats or rules.deletes)
+        if verdict.problem or not matters or self.count == self.last_total:
             return verdict
         return Verdict(
             problem=f"{self.dropped:,} records were listed again and left out, and others may be "
-            f"on no page; {REPEATS_ADVICE if self.fails_on_repeats else _ADVICE}",
-            is_error=self.fails_on_repeats,
+            f"on no page; {REPEATS_ADVICE if self.fails_on_repeats else _ADVICE}"
         )
 
     def _remember(self, items: Sequence[Any], digests: list[str], repeats: int, known: int) -> None:
@@ -64,7 +69,7 @@ class RecordProgress(Progress):
         earlier = set(recent_items.positions(self.recent_ids, keys))
         if not earlier.issuperset(recent_items.positions(self.first_ids, keys)):
             problem = f"page {self.pages} has the list's first records again; {_ADVICE}"
-            Verdict(problem=problem, is_error=True).warning()
+            raise incomplete_list(problem)
         new: dict[str, None] = {}
         for at, key in enumerate(keys):
             if at in earlier or key in new:

@@ -16,6 +16,11 @@ from molecule.component.contract import (
     Request,
     StepContext,
 )
+from molecule.component.replacements import (
+    IF_INCOMPLETE,
+    IF_INCOMPLETE_FIELD,
+    takes_incomplete_list,
+)
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.component.writes import APPENDS, Writes
@@ -69,6 +74,7 @@ _FIELDS: Final = {
         ("add", "fail", "ignore"),
         default="add",
     ),
+    IF_INCOMPLETE: IF_INCOMPLETE_FIELD.added_in("0.9.0"),
     **CONVERSION_FIELDS,
 }
 
@@ -120,6 +126,7 @@ class Write(TableStep, Capabilities):
             conversions=self.conversions,
         )
         self.has_fixed_target = self._table.fixed if self._table else not reads_rows
+        self.accepts_lost_rows = takes_incomplete_list(config)
         self.appends = mode in (None, WriteMode.APPEND)
         kind = WriteKind.REPLACE if mode is WriteMode.REPLACE else WriteKind.OVERWRITE
         is_append = self.appends and not reader.are_events

@@ -171,7 +171,7 @@ class ProfileList(HttpPaginate, standard=True):
             "keeps_versions": has_changes,
             "fails_on_repeats": self._fails_on_repeats,
         }
-        return RecordProgress(**{**state, **own})
+        return RecordProgress.restore({**state, **own})
 
     def _changes_page(
         self, changes: Config, page: Mapping[str, Any], bound: dt.datetime

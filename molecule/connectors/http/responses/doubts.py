@@ -1,12 +1,10 @@
-"""Recognise a 2xx response that reports an error, or that is only the first page of a list."""
+"""Recognise a 2xx response that reports an error."""
 
-import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from functools import lru_cache
 from typing import Any, Final
 
 from molecule.component.doubts import Doubt
-from molecule.connector_base.http.lists.evidence import Evidence, count_of
 from molecule.model.types.exact_number import FLOATS
 
 _FLAGS: Final = ("ok", "success", "succeeded", "issuccess", "successful")
@@ -30,32 +28,14 @@ _WRITE_ERRORS: Final = (
 _NO_ERROR: Final = ("", "0", "ok", "none", "null", "false", "success", "no error")
 _ITEMS_MAX: Final = 200
 _DEPTH_MAX: Final = 3
-_NEXT_LINK: Final = re.compile(r"""rel\s*=\s*["']?next\b""", re.IGNORECASE)
-_ONE_ITEM: Final = re.compile(
-    r"(?i)[?&](?:limit|per_?page|page_?size|(?:\$|%24)?top|count|max_?results)=[01](?:&|$)"
-)
-_PAGE_SIZE: Final = re.compile(r"(?i)[?&](?:(?:per_?page|page_?size)=(\d+)|limit=(\d{3,}))(?:&|$)")
-"""A small `limit` more often asks for the top of a list."""
-_CUT_SHORT: Final = ("truncated", "istruncated", "incompleteresults", "nextrecordsurl")
-_POSITIONS: Final = frozenset(
-    {"page", "offset", "skip", "startat", "limit", "perpage", "pagesize", "maxresults"}
-)
-_COUNT_NAMES: Final = (
-    *("total", "count", "totalcount", "totalelements", "totalitems", "totalresults"),
-    *("@odata.count", "totalpages", "headers"),
-)
 
 
-def of_response(
-    body: Any, headers: Mapping[str, str], target: str, *, is_read: bool, checks_errors: bool
-) -> Iterator[Doubt]:
-    """Yield the doubts about the successful response to a request for `target`."""
+def of_response(body: Any, *, is_read: bool, checks_errors: bool) -> Iterator[Doubt]:
+    """Yield the doubts about a successful response."""
     listed = _list_in(body)
     # A record that was read, such as a job, may describe a failure of its own.
     if checks_errors and (not is_read or (isinstance(body, dict) and "id" not in body)):
         yield from _of_errors(body, listed[1] if listed else [], is_read=is_read)
-    if listed and not _ONE_ITEM.search(target):
-        yield from _of_pages(body, headers, target, *listed)
 
 
 def _of_errors(body: Any, items: list[Any], *, is_read: bool) -> Iterator[Doubt]:
@@ -91,54 +71,6 @@ def _error_in(body: Any, *, is_read: bool) -> tuple[str, str, tuple[str, ...]] |
             if not (is_read and is_count):
                 signs[name] = f"has a non-empty `{name}`", f"$boolean({name})"
     return (*next(iter(signs.values())), tuple(signs)) if signs else None
-
-
-def _of_pages(
-    body: Any, headers: Mapping[str, str], target: str, path: tuple[str, ...], items: list[Any]
-) -> Iterator[Doubt]:
-    """Yield the sign that the list in a body continues on another page."""
-    if sign := _more_in(body, headers, target, path, items):
-        what, settings, names = sign
-        settings += f" and `items: {'.'.join(path)}`" if path else ""
-        yield Doubt(
-            "incomplete_list",
-            f"only one page of a list was read, although {what}",
-            f"use `http.paginate` with {settings}",
-            names,
-            is_about_pages=True,
-        )
-
-
-def _more_in(
-    body: Any, headers: Mapping[str, str], target: str, path: tuple[str, ...], items: list[Any]
-) -> tuple[str, str, tuple[str, ...]] | None:
-    """Return a description, the settings that would follow it, and the fields that show it."""
-    evidence = Evidence(body, headers, path)
-    fields = {_plain(name): one for name, one in body.items()} if isinstance(body, dict) else {}
-    has_more, wording = evidence.flag()
-    flag, following = wording.split("`")[1] if wording else "", evidence.next_field()
-    names = (flag.rpartition(".")[2], following.rpartition(".")[2], "link", *_COUNT_NAMES[-2:])
-    if _NEXT_LINK.search(headers.get("link", "")):
-        return "the `Link` header names a next page", "`by: link`", names
-    if has_more is not None:
-        return (wording, f"`by`, `more: {flag}`", names) if has_more else None
-    if "id" in fields:
-        return None  # The totals and links of a record do not describe the list inside it.
-    if following:
-        return f"`{following}` names a next page", f"`by`, `next: {following}`", names
-    if any(fields.get(name) for name in _CUT_SHORT):
-        return "the response marks the list as incomplete", "`by`", _CUT_SHORT
-    if (pages := evidence.page_count(len(items))) is not None:
-        is_last = pages <= (count_of(fields.get("page")) or 1)
-        return None if is_last else ("the response counts more pages", "`by: page`", names)
-    # Without a position, a field such as `total` may be an amount of money.
-    is_page = not _POSITIONS.isdisjoint(fields)
-    if (total := evidence.total(len(items) if is_page else 2**63)) is not None:
-        sign = "the response counts more items", "`by`, `total`", _COUNT_NAMES
-        return sign if total > len(items) else None
-    size = _PAGE_SIZE.search(target)
-    is_full = size is not None and int(size[1] or size[2]) == len(items)
-    return ("the page is full", "`by`", _COUNT_NAMES) if is_full else None
 
 
 def _list_in(body: Any) -> tuple[tuple[str, ...], list[Any]] | None:

@@ -106,8 +106,6 @@ class LineSide(SyncSide):
             lines += (one for one in page if self._is_own(one, response))
             if listing.is_done:
                 break
-        if listing.doubt:  # A line that the list hides would count as removed.
-            raise response.unexpected(listing.doubt)
         return SyncPage(lines)
 
     def _is_own(self, line: SyncRecord, response: Response) -> bool:

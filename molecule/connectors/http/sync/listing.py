@@ -34,7 +34,6 @@ class ListEndpoint(Endpoint):
     def _configure(self, config: Config) -> None:
         super()._configure(config)
         self.paging = PageRules(config)
-        # A hidden record would be created twice, so undeclared evidence counts too.
         self.paging.expect_all_records()
         self.paging.rules = replace(
             self.paging.rules,
@@ -78,7 +77,6 @@ class Listing:
         self._known: set[RecordId] = set()
         self.is_done = False
         self.total: int | None = None
-        self.doubt = ""
 
     @property
     def is_assumed_whole(self) -> bool:
@@ -96,14 +94,12 @@ class Listing:
         if self._paging.by == "none":
             is_whole = has_filter and not self.may_be_capped
         else:
-            is_whole = not self.doubt and (count == 0 or count % _USUAL_WINDOW != 0)
+            is_whole = count == 0 or count % _USUAL_WINDOW != 0
         return is_whole or self.total is not None
 
     @property
     def warning(self) -> str:
         """The reason why a finished list may lack records, or ""."""
-        if self.doubt:
-            return self.doubt
         if not self.may_be_capped:
             return ""
         return (
@@ -158,9 +154,8 @@ class Listing:
         keys = fingerprints([{"id": one} for one in ids]) if further else []
         facts = replace(facts, size=len(further), keys=keys, has_news=has_news, notes={})
         verdict = progress.advance(facts, paging.rules)
-        if verdict.is_error:
+        if verdict.problem:
             raise response.unexpected(verdict.problem)
-        self.doubt = verdict.problem
         self.total = self.total if facts.total is None else facts.total
         state.anchor = ids[-1] if paging.by == "offset" and len(ids) > 1 else None
         state.offset += progress.skipped - skipped - (state.anchor is not None)
@@ -192,8 +187,8 @@ class Listing:
         state, count = self._pass, len(self._known)
         progress = state.progress
         is_log = self.endpoint.name == "changes" and progress.pages == 1
-        shortage = progress.check_total(progress.items if is_log else count, self._paging.rules)
-        is_short = bool(shortage.problem)
+        shortage = progress.shortage(progress.items if is_log else count, self._paging.rules)
+        is_short = bool(shortage)
         if self.endpoint.fails_on_repeats and count < state.length:
             # Each pass may hide the same record, so one without new records proves nothing.
             if state.number < _PASSES_MAX:
@@ -213,7 +208,7 @@ class Listing:
         ):
             return True
         if is_short and not has_grown:
-            raise response.unexpected(shortage.problem)
+            raise response.unexpected(shortage)
         if state.number == _PASSES_MAX:
             raise response.unexpected("the pages keep shifting; sort the list by its ID")
         return False

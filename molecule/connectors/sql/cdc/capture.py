@@ -14,7 +14,6 @@ from contextlib import aclosing
 from dataclasses import asdict, dataclass, replace
 from typing import Any, Final
 
-from molecule.component.data_flow import Extent
 from molecule.component.triggering import (
     TRIGGER_PROPERTY,
     BadRecord,
@@ -144,13 +143,7 @@ class Capture(ABC):
         stamp = replace(stamp, concurrency_key=SQL_CDC)
         name = f"{self._settings.slot} {batch.plan.started_at_ms} {batch.plan.batches}"
         key = key_of(context, "batch", name.encode())
-        plan, is_full = batch.plan, len(documents) >= self._settings.rows_max
-        is_chunk = plan.snapshot_after or (plan.planned_key and is_full)
-        is_cut = is_chunk or plan.partial_changes or batch.after.partial_changes
-        extent = Extent.PART if is_cut else Extent.CHANGES
-        return TriggerSubmission(
-            documents, key, stamp, content=key, names_event=True, extent=extent
-        )
+        return TriggerSubmission(documents, key, stamp, content=key, names_event=True)
 
     async def _reject(self, batch: Batch, reason: str) -> None:
         dead_letters = [part for value in batch.values for part in self._dead_letter(value, reason)]

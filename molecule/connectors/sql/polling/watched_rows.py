@@ -72,14 +72,8 @@ class RowSource(Protocol):
     """A strategy for finding new rows. Each run of a trigger creates its own instance."""
 
     rows_max: int
-    whole_rows_max: int
-    """The largest number of rows that can be submitted and acknowledged together."""
     warning: str
     """What an operator should know after the last poll."""
-
-    async def has_only(self, count: int) -> bool:
-        """Return whether the source is known to have no more records than this."""
-        ...
 
     async def start(self, position: Any) -> bool:
         """Resume after a stored position, or start from scratch if it is None.
@@ -112,7 +106,6 @@ class WatermarkSource:
     therefore also compares the rows between `_floor` and the position with those submitted.
     """
 
-    whole_rows_max = 10_000
     warning = ""
 
     def __init__(
@@ -193,11 +186,6 @@ class WatermarkSource:
     async def acknowledge(self, taken: Sequence[Row]) -> None:
         """Advance the position. The database needs no update, because the cluster stores it."""
         await self.start(self.position_after(taken))
-
-    async def has_only(self, count: int) -> bool:
-        """Return whether the table has no more rows than this."""
-        async with _open_view(self._client, self._table, ()) as view:
-            return await view.count((), count + 1) <= count
 
     async def _null_rows(self, view: "_TableView", floor: Any, limit: int) -> list[Found[Row]]:
         watermark, key = self._order
@@ -296,7 +284,6 @@ class ChangeTableSource:
     of the first. A row that commits late is found late, but is never skipped.
     """
 
-    whole_rows_max = _KEYS_MAX
     warning = ""
 
     def __init__(
@@ -366,11 +353,6 @@ class ChangeTableSource:
             else:
                 now = {self._mark: func.current_timestamp()}
                 await connection.execute(table.update().where(these).values(now))
-
-    async def has_only(self, count: int) -> bool:
-        """Return False, because a change table does not show the unchanged records."""
-        del count
-        return False
 
     def _row(self, value: dict[str, Any], types: FieldTypes = NO_TYPES) -> Row:
         # Include the content, because the table may be truncated and its numbering restarted.
@@ -498,13 +480,13 @@ class _TableView:
         rows = await read_typed_rows(self.connection, result, dialect, rows_max=at_most)
         return rows or TypedRows()
 
-    async def count(self, where: "Sequence[ColumnElement[bool]]", limit: int = _COUNTED_MAX) -> int:
+    async def count(self, where: "Sequence[ColumnElement[bool]]") -> int:
         """Count the matching rows, up to a limit."""
         from sqlalchemy import func, literal_column, select
 
         constant: ColumnElement[int] = literal_column("1")
         matching = select(constant.label("one")).select_from(self.table).where(*where)
-        counted = select(func.count()).select_from(matching.limit(limit).subquery())
+        counted = select(func.count()).select_from(matching.limit(_COUNTED_MAX).subquery())
         return int((await self.connection.execute(counted)).scalar_one())
 
     def value(self, name: str, value: Any) -> Any:

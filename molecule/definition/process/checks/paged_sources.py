@@ -1,13 +1,10 @@
-"""Make a paged read stricter if a later step deletes the records that its list lacks."""
+"""Make a read stricter if a later step deletes the records that its list lacks."""
 
 from typing import Protocol, runtime_checkable
 
-from molecule.definition.analysis import failed_reads, step_roles
+from molecule.definition.analysis import failed_reads, replacements, step_roles
 from molecule.definition.analysis.lineage import Lineage
-from molecule.definition.process.checks import partial_replacements
-from molecule.definition.process.model import ProcessDefinition, StepNode
-from molecule.definition.syntax.warning_codes import WarningCode
-from molecule.model.effect import WriteKind
+from molecule.definition.process.model import OutputMode, ProcessDefinition, StepNode
 
 
 @runtime_checkable
@@ -15,43 +12,45 @@ class ReadsPages(Protocol):
     """An operation that cannot always tell the end of its list from a wrong setting."""
 
     def require_whole_list(self) -> None:
-        """Fail instead of warning if a page has an undeclared sign of further pages."""
+        """Also fail if the pages only suggest that items are missing."""
         ...
 
 
+@runtime_checkable
+class _SendsOneRequest(Protocol):
+    def require_last_page(self) -> None: ...
+
+
 def require_whole_lists(definition: ProcessDefinition) -> None:
-    """Notify each paged read whose missing items would be deleted."""
-    for read, _ in with_deletions(definition, in_files=True):
-        read.component.require_whole_list()
-
-
-def with_deletions(
-    definition: ProcessDefinition, *, in_files: bool = False
-) -> list[tuple[StepNode, StepNode]]:
-    """Return each paged read whose missing items would be deleted, and the step that does so."""
-    every = list(definition.all_steps())
-    reads = [step for step in every if isinstance(step.component, ReadsPages)]
-    if not reads:
-        return []
-    # A `diff` that only finds the new items of a feed needs no more than its first page.
-    deletes = any(
-        step.writes.kind is WriteKind.DELETE or step.config.has("delete_when") for step in every
-    )
-    deleting = [
-        step
-        for step in every
-        if (deletes and step.capabilities.compares_baseline)
-        or partial_replacements.replaces_table(every, step)
-        or (in_files and _overwrites_file(definition, step))
-    ]
-    if not deleting:
-        return []
+    """Notify each read whose missing items would be deleted."""
+    kinds = (ReadsPages, _SendsOneRequest)
+    reads = [step for step in definition.all_steps() if isinstance(step.component, kinds)]
+    writes = [one.write for one in replacements.among(definition.steps)] if reads else []
+    if not writes:
+        return
     lineage = Lineage(definition)
-    sources = {path: step for step in deleting for path in lineage.of_result(step).reads}
-    return [(read, sources[read.path]) for read in reads if read.path in sources]
+    for write in writes:
+        sources = lineage.of_result(write).reads
+        for read in (one for one in reads if one.path in sources):
+            if isinstance(read.component, ReadsPages):
+                read.component.require_whole_list()
+            elif _supplies_rows(definition, read, write) and not _is_repeated(definition, read):
+                read.component.require_last_page()
 
 
-def _overwrites_file(definition: ProcessDefinition, step: StepNode) -> bool:
-    before = list(step_roles.before(definition.steps, step.path))
-    is_accepted = WarningCode.PARTIAL_REPLACEMENT in step.accepted_warnings
-    return not is_accepted and failed_reads.overwrites_file(step, before)
+def _supplies_rows(definition: ProcessDefinition, read: StepNode, write: StepNode) -> bool:
+    """Return False for a lookup, whose response only adds fields to the rows."""
+    later = list(step_roles.after(definition.steps, read.path))
+    route = later[: later.index(write)] if write in later else []
+    if failed_reads.gives_rows(read, route):
+        return True
+    if read.output.mode is OutputMode.INTO:
+        takes_list = write.config.has("values") and write.config.is_one_expression("values")
+        return takes_list and failed_reads.mentions(write, read.output.into)
+    return not any(map(step_roles.may_split, step_roles.before(definition.steps, read.path)))
+
+
+def _is_repeated(definition: ProcessDefinition, read: StepNode) -> bool:
+    """Return whether the step is in a loop, which may request one page after another."""
+    blocks = (one for one in definition.all_steps() if step_roles.is_inside(read.path, one))
+    return any(one.capabilities.feeds_back for one in blocks)

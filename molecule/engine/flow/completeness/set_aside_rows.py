@@ -11,7 +11,7 @@ from typing import Final
 from molecule.component.triggering import BAD_RECORDS, TRIGGER_PROPERTY
 from molecule.definition.analysis import failed_reads, step_roles
 from molecule.definition.process.model import OutputMode, StepNode
-from molecule.engine.flow.completeness import short_lists, unread_records
+from molecule.engine.flow.completeness import unread_records
 from molecule.engine.state.frames import BODY
 from molecule.engine.state.run_state import Run
 from molecule.expression.expression import Expression
@@ -66,17 +66,16 @@ def on_dropped(run: Run, node: StepNode, document: Document, *, is_row_error: bo
 
 
 def on_failed_read(run: Run, node: StepNode) -> None:
-    """Account for the rows that a step would have read, if `on_error` has handled its failure."""
+    """Account for the rows that a step would have read, if the process has handled its failure."""
     for loss in failed_reads.losses(run.process.definition.steps, node):
-        if loss.is_certain:
-            run.held.add_missing(loss.step.path, _UNKNOWN)
-        else:
-            problem = "a read failed, so a later step may have replaced data without its rows"
-            short_lists.report(run, node, problem)
+        run.held.add_missing(loss.write.path, _UNKNOWN)
+        run.held.add_missing(loss.remover.path, _UNKNOWN)
 
 
 def on_caught(run: Run, node: StepNode, catch: str, documents: Iterable[Document]) -> None:
-    """Account for the inputs of a catch that may not pass them on."""
+    """Account for the inputs of a catch that may not pass them on, and for its reads."""
+    if failed_reads.catches(node):
+        on_failed_read(run, node)
     for step, between in _affected(run, node):
         inside = (one.capabilities for one in step_roles.nested(node.paths[catch]))
         if any(one.ends_path or one.discards_documents for one in inside):

@@ -17,7 +17,7 @@ from molecule.definition.analysis import step_roles
 from molecule.definition.process.model import OnError, StepNode
 from molecule.engine.accounting import failures as failure_accounting
 from molecule.engine.flow import list_keys, step_contexts, step_outcomes
-from molecule.engine.flow.completeness import empty_replacements, partial_inputs, step_warnings
+from molecule.engine.flow.completeness import empty_replacements, step_warnings
 from molecule.engine.flow.failures import body_retries, error_catching
 from molecule.engine.operations import operation_progress, request_accounting
 from molecule.engine.protocol.instructions import JointList
@@ -64,8 +64,6 @@ def _own_gap(frame: Effects) -> str:
 def _gap(run: Run, sequence: Sequence, node: StepNode) -> str:
     if list_keys.is_redrive(run):
         return "a redrive has only one document"
-    if reason := partial_inputs.check(run, node):
-        return reason
     in_loop, is_strict = False, not node.capabilities.accepts_lost_rows
     for each in list_keys.outward(sequence):
         # A list inherits `is_incomplete` from the failures of other iterations too.

@@ -39,7 +39,7 @@ async def test_a_row_that_missed_a_later_write_comes_again(shop):
 
 
 async def test_a_load_that_clears_its_table_gets_all_rows_again(shop):
-    statement = "statement: DELETE FROM copies, write_kind: clear"
+    statement = "statement: DELETE FROM copies, write_kind: clear, if_incomplete: replace"
     clear = f"{{id: clear, type: sql.execute, connection: db, {statement}}}"
     shop.sql("UPDATE orders SET n = -1 WHERE id = 5")
     await shop.run(clear, READ, DEDUP, KEYED, state="FAILED")

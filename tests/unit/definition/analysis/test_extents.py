@@ -1,4 +1,4 @@
-"""A replacement never silently gets a part of its list, whatever steps come before it."""
+"""A replacement never gets a part of its list, whatever steps come before it."""
 
 import itertools
 import json
@@ -44,22 +44,19 @@ def example(component):
     return {"on" if name is True else name: value for name, value in fields.items()}
 
 
-def parsed(trigger, *steps, registry=REGISTRY):
+def parsed(trigger, *steps, registry=REGISTRY, is_stored=False):
     listed = ", ".join(filter(None, steps))
     text = f"molecule: 2\nprocess: p\ntrigger: {trigger}\nsteps: [{listed}]"
-    return parse_process(text.encode(), "p.yaml", registry, Limits())
+    return parse_process(text.encode(), "p.yaml", registry, Limits(), is_stored=is_stored)
 
 
 def verdict(*parts, **options):
-    result = parsed(*parts, **options)
-    if result.findings:
-        assert "step store" in str(result.findings)
-        return "refused"
-    if any(
-        one.refusal and one.has_trigger_rows for one in result.definition.partial_writes.values()
-    ):
-        return "refused"
-    return "warned" if "that its list lacks" in str(result.warnings) else "accepted"
+    if not (findings := parsed(*parts, **options).findings):
+        return "accepted"
+    assert "step store" in str(findings)
+    stored = parsed(*parts, **options, is_stored=True).definition
+    assert "store" in stored.partial_writes or stored.trigger.capabilities.replicates
+    return "refused"
 
 
 @pytest.mark.parametrize("name", sorted(REGISTRY.triggers))
@@ -88,19 +85,19 @@ def test_every_trigger_with_every_replacing_write(name):
             f"{{{ALL}, rows: all, output: {{into: x}}}}, {{id: s, type: split, path: x}}",
             "accepted",
         ),
-        (WATCH, f"{LOOKUP}, {{id: s, type: split, path: lines}}", "warned"),
+        (WATCH, f"{LOOKUP}, {{id: s, type: split, path: lines}}", "refused"),
         (WATCH, "{id: d, type: dedup, key: id}", "refused"),
-        (WATCH, "{id: f, type: file.read, connection: f, path: '${name}', format: csv}", "warned"),
-        ("{type: manual}", f"{{{ALL}, cursor: id}}, {LOOKUP}", "warned"),
+        (WATCH, "{id: f, type: file.read, connection: f, path: '${name}', format: csv}", "refused"),
+        ("{type: manual}", f"{{{ALL}, cursor: id}}, {LOOKUP}", "refused"),
         (
             "{type: manual}",
             f"{{{ALL}}}, {{id: d, type: dedup, key: id}}, {{id: m, type: map, to: $}}",
-            "warned",
+            "refused",
         ),
         (
             "{type: singer.tap, connection: c, streams: [a], replication_keys: {a: at}}",
             LOOKUP,
-            "warned",
+            "refused",
         ),
     ],
 )
@@ -111,7 +108,7 @@ def test_the_list_of_a_read_replaces_that_of_the_trigger(trigger, steps, expecte
 @pytest.mark.parametrize(
     ("declared", "expected"),
     [
-        ("something else", "warned"),
+        ("something else", "accepted"),
         (sdk.DataFlow(sdk.Extent.WHOLE), "accepted"),
         (sdk.DataFlow(sdk.Extent.PART), "refused"),
     ],
@@ -130,31 +127,58 @@ def test_an_extension_is_refused_only_by_its_own_declaration(declared, expected)
     assert verdict("{type: feed}", REPLACE, registry=registry) == expected
 
 
-@pytest.mark.parametrize("steps", NEUTRAL[1:])
-def test_a_replacement_after_a_lookup_still_opens(steps):
-    assert all(parsed(WATCH, steps, write).definition for write in WRITES)
+LINE = ", if_incomplete: replace}"
+CURSOR = f"{{{ALL}, cursor: id}}"
+CLEAR = "{id: c, type: sql.execute, connection: db, statement: DELETE FROM t, write_kind: clear}"
+FILL = "{id: store, type: sql.insert, connection: db, table: t}"
+PACK = "{id: csv, type: combine, format: csv}"
+FILE = "{id: store, type: file.write, connection: f, path: all.csv, format: bytes}"
+DIFF = "{id: store, type: diff, by: id}"
+DELETE = "{id: gone, type: sql.delete, connection: db, table: t, match: [id]}"
+
+
+@pytest.mark.parametrize("write", WRITES)
+@pytest.mark.parametrize(("trigger", "read"), [(WATCH, ""), ("{type: manual}", CURSOR)])
+def test_a_staging_table_states_that_it_takes_parts(trigger, read, write):
+    merge = "{id: use, type: sql.execute, connection: db, statement: CALL merge_staged()}"
+    (finding,) = parsed(trigger, read, write, merge).findings
+    assert "add `if_incomplete: replace` to step store" in finding.hint
+    assert verdict(trigger, read, write[:-1] + LINE, merge) == "accepted"
 
 
 @pytest.mark.parametrize(
-    "consumer",
+    ("steps", "expected"),
     [
-        "id: use, type: sql.execute, connection: db, statement: CALL merge_staged()",
-        "id: use, type: sql.execute, connection: db, statement: CALL m(), write_kind: overwrite",
-        "id: use, type: http.request, connection: api, method: POST, path: /import",
-        ALL,
+        ([CLEAR, CURSOR, FILL], "refused"),
+        ([CLEAR[:-1] + LINE, CURSOR, FILL], "accepted"),
+        ([CLEAR, f"{{{ALL}}}", FILL], "accepted"),
+        ([CURSOR, PACK, FILE], "refused"),
+        ([CURSOR, PACK, FILE[:-1] + LINE], "accepted"),
+        ([CURSOR, PACK, FILE.replace("all.csv", "'${$execution.id}.csv'")], "accepted"),
+        ([CURSOR, PACK, FILE[:-1] + ", if_exists: fail}"], "accepted"),
+        ([CURSOR, DIFF, DELETE], "refused"),
+        ([CURSOR, DIFF], "accepted"),
+        ([f"{{{ALL}}}", "{id: f, type: filter, if: id > 3}", REPLACE], "accepted"),
+        ([CURSOR, WRITES[1].replace("table: t", "table: 't${$execution.id}'")], "accepted"),
     ],
 )
-def test_a_staging_table_only_gets_a_warning(consumer):
-    assert {verdict(WATCH, LOOKUP, write, f"{{{consumer}}}") for write in WRITES} == {"warned"}
+def test_a_refill_a_file_and_a_mirror_are_replacements(steps, expected):
+    assert verdict("{type: manual}", *steps) == expected
 
 
-def test_emptying_and_filling_a_table_counts_as_a_replacement():
-    clear = (
-        "{id: c, type: sql.execute, connection: db, statement: DELETE FROM t, write_kind: clear}"
-    )
-    fill = "{id: store, type: sql.insert, connection: db, table: t}"
-    assert verdict(WATCH, clear, fill) == "warned"
-    assert verdict(WATCH, clear, f"{{{ALL}}}", fill) == "accepted"
+@pytest.mark.parametrize("write", [REPLACE, REPLACE[:-1] + LINE])
+@pytest.mark.parametrize("is_stored", [False, True])
+def test_messages_are_not_batched_for_a_replacement_unless_the_author_says_so(write, is_stored):
+    definition = parsed("{type: queue, queue: q}", write, is_stored=is_stored).definition
+    assert (definition.trigger.batches_messages, definition.partial_writes) == (False, {})
+
+
+def test_a_statement_before_dedup_must_declare_whether_it_deletes():
+    tidy = "{id: tidy, type: sql.execute, connection: db, statement: CALL tidy()}"
+    rest = f"{{{ALL}}}", "{id: d, type: dedup, key: id}", FILL[:-1] + ", exactly_once: true}"
+    (finding,) = parsed("{type: manual}", tidy, *rest).findings
+    assert (finding.where, "`write_kind: clear`" in finding.hint) == ("tidy", True)
+    assert not parsed("{type: manual}", tidy[:-1] + ", write_kind: append}", *rest).findings
 
 
 def test_every_built_in_step_and_read_declares_its_extent():

@@ -39,7 +39,6 @@ def test_lint_warns_about_a_clear_without_effect(settings, is_warned):
     ("trigger", "read", "may_warn"),
     [
         (MANUAL, READ, True),
-        (MANUAL, f"{{{ALL}, cursor: id}}", False),
         (WATCH, READ, False),
         (FILE_WATCH, READ, False),
     ],

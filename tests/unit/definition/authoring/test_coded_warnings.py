@@ -46,17 +46,6 @@ REFUNDED = (
     "catch: [{steps: [{id: refund, type: http.request, connection: desk, method: PUT, path: /r}]}]}"
 )
 ONCE_PER, EFFECT_KEY = "once_per: {payment: id}", "effect_key: id"
-STAGING = "accept_warnings: [partial_replacement]"
-SHOPS = "{id: shops, type: split, path: '[1, 2]'}"
-MAY_FAIL = (
-    "{id: read, type: sql.query, connection: db, statement: 'SELECT :shop', "
-    "parameters: {shop: $}, on_error: continue}"
-)
-PACK = "{id: csv, type: combine, format: csv}"
-DATED_FILE = "{id: out, type: file.write, connection: inbox, path: '${$now()}', format: bytes, FIX}"
-EMPTY = (
-    "{id: empty, type: sql.execute, connection: db, statement: TRUNCATE copies, write_kind: clear}"
-)
 
 
 def check(trigger, steps, called=()):
@@ -100,15 +89,6 @@ def refusals(trigger, steps, fix, called=()):
         (MANUAL, [DEDUP, REFUNDED], {"reversed_request"}, ONCE_PER),
         (MANUAL, [DEDUP, REFUNDED.replace("desk", "bank")], {"reversed_request"}, ONCE_PER),
         (HOURLY, [READ, DIFF, REFUNDED], {"reversed_request"}, ONCE_PER),
-        (HOURLY, [CURSOR, REPLACE], {"partial_replacement"}, STAGING),
-        (HOURLY, [SHOPS, MAY_FAIL, PACK, DATED_FILE], {"partial_replacement"}, STAGING),
-        (HOURLY, [EMPTY, SHOPS, MAY_FAIL, INSERT], {"partial_replacement"}, STAGING),
-        (
-            HOURLY,
-            [READ, DIFF, REPLACE, STATEMENT[:-1] + ", effect: idempotent}"],
-            {"partial_replacement"},
-            STAGING,
-        ),
         (
             MANUAL,
             [DEDUP.replace("in_progress: fail", "FIX")],

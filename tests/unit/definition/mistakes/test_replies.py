@@ -20,7 +20,6 @@ QUERY = (
 )
 ORDER = {"id": "O-1", "no": 4, "customer_id": 7, "region": None}
 ROWS = [{"id": 1}, {"id": 2}]
-MORE = {"data": ROWS, "has_more": True}
 REFUSED = {"ok": False, "error": "secret"}
 CUSTOMER = {"id": 7, "tier": "gold"}
 
@@ -44,13 +43,6 @@ def warnings(steps, body, **response):
 @pytest.mark.parametrize(
     ("steps", "body", "advice"),
     [
-        (GET % "", MORE, "`more: has_more` and `items: data`"),
-        (GET % ", query: {page: 1, limit: 100}", MORE, "http.paginate"),
-        (GET % ", response: full", MORE, "http.paginate"),
-        (GET % "", {"data": ROWS, "page": 1, "total_pages": 3}, "`by: page`"),
-        (GET % "", {"data": ROWS, "meta": {"next_cursor": "secret"}}, "`next: meta.next_cursor`"),
-        (GET % "", {"data": ROWS, "offset": 0, "total": 5}, "counts more items"),
-        (POST % ", output: replace", MORE, "http.paginate"),
         (GET % "", REFUSED, "`error_if: ok = false`"),
         (POST % ", output: keep" + MAP % "a: ok ?? 1", REFUSED, "`error_if: ok = false`"),
         (POST % "", {"status": "error"}, '`error_if: status = "error"`'),
@@ -58,8 +50,6 @@ def warnings(steps, body, **response):
         (POST % "", {"created": 1, "failed": 2}, "$boolean(failed)"),
         (POST % "", {"results": [{"success": True}, {"success": False}]}, "`item_results`"),
         (POST % "", {"code": 422}, "`error_if: code >= 400`"),
-        (GET % ", query: {per_page: 2}", ROWS, "the page is full"),
-        (GET % "", {"records": ROWS, "nextRecordsUrl": "/a"}, "`next: nextRecordsUrl`"),
         (QUERY % "region = :r", [], "IS NOT DISTINCT FROM :r"),
         (QUERY % "region = NULL OR b > :r", [], "`IS NULL`"),
         (QUERY % "a = a AND b > :r", ROWS, "`a = :a`"),
@@ -80,12 +70,6 @@ def test_a_reply_reveals_a_mistake(steps, body, advice):
     assert "secret" not in warning
 
 
-def test_a_link_header_reveals_a_next_page():
-    (warning,) = warnings(GET % "", ROWS, headers={"Link": '</c?page=2>; rel="next"'})
-    assert "`by: link`" in warning
-    assert warnings(GET % "", ROWS, headers={"Link": '</c?page=1>; rel="prev"'}) == []
-
-
 def test_an_accepted_status_may_have_an_error_in_its_body():
     assert warnings(POST % ", accept_status: [409]", REFUSED, status=409) == []
 
@@ -93,17 +77,6 @@ def test_an_accepted_status_may_have_an_error_in_its_body():
 @pytest.mark.parametrize(
     ("steps", "body"),
     [
-        (GET % "", {"data": ROWS, "has_more": False, "next": "a"}),
-        (GET % "", {"data": ROWS, "page": 3, "total_pages": 3}),
-        (GET % "", {"items": ROWS, "total": 120}),
-        (GET % "" + MAP % "more: has_more", MORE),
-        (GET % ", query: {limit: 1}", MORE),
-        (GET % ", query: {page: '${no}'}", MORE),
-        (GET % ", accept_warnings: [incomplete_list]", MORE),
-        (POST % "", MORE),
-        (GET % ", query: {per_page: 3}", ROWS),
-        (GET % ", query: {limit: 2}", ROWS),
-        (GET % ", query: {per_page: 2}", {"data": ROWS, "total_count": 2}),
         (GET % "", {"id": 3, "status": "error", "error": "the job has failed"}),
         (POST % "", {"ok": True, "error": None, "errors": [], "failed": 0}),
         (POST % ", error_if: code = 5", REFUSED),

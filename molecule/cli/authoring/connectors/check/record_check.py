@@ -123,9 +123,6 @@ class RecordCheck:
         setting = "order_by" if self._is_odata else "by"
         if read.error:
             return facts.of_failure(self._name, "paging", read, setting)
-        if any("[incomplete_list]" in page["detail"] for page in read.pages):
-            detail = "a response shows that the list has further records, which are not read"
-            return self._fact("paging", "does not hold", detail, setting)
         if self._record.get("by") == "none":
             detail = "the profile expects one response, and a read cannot prove that it is whole"
             return self._fact("paging", "not checked", detail)
