@@ -46,6 +46,8 @@ _MAY_BE_OLD: Final = re.compile(
     + "|".join(removed_settings.WARNING_CODES)
 )
 _RENAMED_CODES: Final = dict.fromkeys(("missing_effect_key", "repeated_append"), "missing_once_per")
+_HELD_CODE: Final = "multiplied_rows"
+"""Accepting it stated that a read must repeat. Only a new `foreach` can keep that result."""
 _UPDATES: Final = re.compile(r".+\.(update|upsert)|salesforce\.bulk")
 _MAPPING_UPDATES: Final = (
     "sql.upsert",
@@ -328,7 +330,11 @@ def _migrate_accepted_warnings(editor: _Editor, root: YamlNode) -> None:
     for part in parts:
         codes = _accepted(part)
         renamed = dict.fromkeys(_RENAMED_CODES.get(one, one) for one in codes)
-        if (kept := [one for one in renamed if one not in removed_settings.WARNING_CODES]) != codes:
+        if _HELD_CODE in codes:
+            where = part.name or "the top"
+            editor.file.holds.append(Hold(f"`accept_warnings: [{_HELD_CODE}]` in {where}", ""))
+        removed = removed_settings.WARNING_CODES.keys() - {_HELD_CODE}
+        if (kept := [one for one in renamed if one not in removed]) != codes:
             editor.delete(part, "accept_warnings")
             if kept:
                 editor.set(part, ("accept_warnings",), kept)

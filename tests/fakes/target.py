@@ -6,8 +6,10 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from molecule.component.batches.contract import refuse_rows
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
+from molecule.component.data_flow import READS_MANY
 from molecule.component.registry import Registry, discover, operation, trigger
 from molecule.component.spec import Field, Spec
 from molecule.component.triggering import TriggerContext
@@ -214,6 +216,19 @@ class ReadRows(Read):
         return Reply(tuple(request.body))
 
 
+@operation("target.report", Spec(summary="Read the same two rows.", effect=None, errors="None."))
+class Report(Read, CoreCapabilities, standard=True):
+    data_flow = READS_MANY
+
+    def prepare(self, document: Document, context: StepContext) -> Request:
+        return Request("target", None)
+
+    async def perform(self, client: Target, request: Request, call: CallContext) -> Reply:
+        call.before_send()
+        client.reads += 1
+        return Reply(({"id": 90, "k": "a", "n": 1}, {"id": 91, "k": "b", "n": 2}))
+
+
 @operation("target.source", Spec(summary="Read the target's rows.", effect=None, errors="None."))
 class Source(Read):
     async def perform(self, client: Target, request: Request, call: CallContext) -> Reply:
@@ -271,6 +286,6 @@ class Never:
 def registry() -> Registry:
     """Return a registry with the built-in steps and the fake target's operations."""
     found = discover(("molecule.steps",), extensions=False)
-    for component in (Tell, Put, Ask, Read, Find, ReadRows, Source, Upsert, Insert, Never):
+    for component in (Tell, Put, Ask, Read, Find, ReadRows, Report, Source, Upsert, Insert, Never):
         found.add(component)
     return found

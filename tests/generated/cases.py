@@ -236,6 +236,7 @@ STEPS = {
     "join": (1.5, _join),
     "assert": (1.5, lambda d: d.pick({"that": d.condition()}, {"together": "$count($) > 2"})),
     "target.rows": (4, lambda d: {"of": "$list(lines)"} | d.output()),
+    "target.report": (2, lambda d: d.output()),
     **dict.fromkeys(WRITES, (1.5, _write)),
 }
 """The weight of each step type, and the function that draws its settings."""

@@ -18,6 +18,7 @@ def _variants(step):
         "return": [{"copy": True}],
         "stop": [{"what": "process"}, {"type": "return"}, {"type": "return", "copy": True}],
         "target.rows": [{"when_empty": "pass"}, {"when_empty": "fail"}],
+        "target.report": [{"when_empty": "pass"}, {"when_empty": "run"}],
         "dedup": [{"duplicate": "report", "output": {"into": "out"}}],
         **dict.fromkeys(ONCE, ({"undo": undo},)),
     }

@@ -7,6 +7,7 @@ from typing import Any, Final
 from molecule.component.capabilities import Capabilities
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
+from molecule.component.data_flow import DataFlow
 from molecule.component.imported_api import Api, ApiOperation
 from molecule.component.writes import SENDS
 from molecule.connector_base.http.content_types import ContentType
@@ -52,6 +53,8 @@ class SoapCall(Capabilities, standard=True):
         self.writes = SENDS
         self.effect = operation.effect
         self.default_output = "replace" if self._operation.response.body else "keep"
+        if self.effect is Effect.PURE:
+            self.data_flow = DataFlow(reads_document=False)
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build the request. Credentials are added later, so that they are never stored."""

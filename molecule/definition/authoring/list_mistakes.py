@@ -1,7 +1,6 @@
 """Warn about settings that surprise their author when a step receives several documents."""
 
-from molecule.definition.analysis import repeated_reads, step_roles
-from molecule.definition.mistakes import multiplied_rows
+from molecule.definition.analysis import step_roles
 from molecule.definition.process.model import ProcessDefinition, StepNode
 from molecule.definition.process.sort_order_scope import keeps_order
 from molecule.definition.syntax.findings import Findings
@@ -13,10 +12,6 @@ def warn(definition: ProcessDefinition, findings: Findings) -> None:
     for step in step_roles.nested(definition.steps):
         if step.place.file == definition.file:
             _check_sorts(step, findings)
-    for read, cause in repeated_reads.find(definition):
-        if read.place.file == definition.file:
-            code, what, hint, *_ = multiplied_rows.mistake(cause)
-            findings.risk(code, (read.place.line, read.place.column), read.path, what, hint)
 
 
 def _check_sorts(block: StepNode, findings: Findings) -> None:

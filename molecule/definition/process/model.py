@@ -170,6 +170,8 @@ class StepNode:
     writes: Writes = field(default=UNDECLARED, kw_only=True)
     """The operation's declaration, after applying `write_kind`."""
     output: Output = Output(OutputMode.REPLACE)
+    reads_once: bool = field(default=False, kw_only=True)
+    """Whether one request answers the step's whole list; see `single_reads.py`."""
     when_empty: WhenEmpty | None = None
     guard: GatePolicy = NO_GATE
     """For a step with a connection: the gate of the enclosing `guard`."""

@@ -23,6 +23,7 @@ from molecule.definition.analysis import (
     record_origins,
     rereads,
     row_reports,
+    single_reads,
 )
 from molecule.definition.analysis.record_safety import (
     approved_fields,
@@ -223,6 +224,7 @@ class _ProcessParser:
                 options, self.root.items.get("options"), trigger, steps
             )
             steps, shape = row_shape.apply(trigger, steps, self.steps)
+        steps = single_reads.marked(trigger, steps)
         row_reports.connect(trigger, steps)
         later_writes.connect(steps)
         key_sources.connect(steps)

@@ -76,6 +76,9 @@ WARNING_CODES: Final = {
     "misread_date": "delete the code, because `$toMillis` now fails for a date that does not fit",
     "missing_effect_key": "write `missing_once_per`",
     "repeated_append": "write `missing_once_per`",
+    "multiplied_rows": (
+        "delete the code, and put the read in a `foreach` if it must still run for each document"
+    ),
     "omitted_column": "delete the code, because a file now has a column for each mapped field",
     "partial_record": "delete the code, because a record is now set aside with its failed part",
     "partial_replacement": (

@@ -46,7 +46,6 @@ class WarningCode(StrEnum):
     MISREAD_EXPRESSION = auto()
     MISREAD_NUMBER = auto()
     MISREAD_YAML = auto()
-    MULTIPLIED_ROWS = auto()
     SCHEMA_MISMATCH = auto()
     SKIPPED_NOT_FOUND = auto()
     STALE_RECORD = auto()

@@ -55,6 +55,7 @@ from molecule.engine.operations import (
     restored_writes,
     retries,
     shared_effect_keys,
+    single_reads,
     source_checks,
     waits,
     write_facts,
@@ -468,7 +469,7 @@ def on_performed(run: Run, frame: Effects, event: RequestPerformed) -> None:
         frame.question = event.reply.question
     if frame.sequence.dropped:
         outputs = resume_points.late_outputs(run, frame, event.reply, values)
-        operation_progress.finish_document(frame, outputs)
+        _finish_answered(run, frame, outputs)
         if event.reply.upcoming and table_writes.writes_ahead(frame):
             operation_progress.finish_written_ahead(frame)
         return
@@ -551,8 +552,14 @@ def _finish_changes(run: Run, frame: Effects, reply: ComparedList) -> None:
 
 def _finish_with_outputs(run: Run, frame: Effects, outputs: list[Document]) -> None:
     request_accounting.on_output(run, frame, outputs)
-    operation_progress.finish_document(frame, outputs)
+    _finish_answered(run, frame, outputs)
     proceed(run, frame)
+
+
+def _finish_answered(run: Run, frame: Effects, outputs: list[Document]) -> None:
+    operation_progress.finish_document(frame, outputs)
+    if frame.node.reads_once:
+        single_reads.on_result(run, frame, len(outputs))
 
 
 def _on_batch_written(run: Run, frame: Effects, state: Batching, event: RequestPerformed) -> None:
@@ -642,7 +649,7 @@ def _apply_values(
     if failed and frame.pages is None and frame.node.output.mode is OutputMode.REPLACE:
         outputs = located_rows.after_unread(document, outputs, failed)
     request_accounting.on_output(run, frame, outputs)
-    operation_progress.finish_document(frame, outputs)
+    _finish_answered(run, frame, outputs)
     return True
 
 
@@ -940,7 +947,7 @@ def _mark_in_doubt(run: Run, frame: Effects, *, is_fresh: bool) -> None:
 def _prepare(run: Run, frame: Effects) -> None:
     sequence, node = frame.sequence, frame.node
     goes_alone = frame.batching is not None or (node.joins_rows and frame.joint is Joint.UNSENT)
-    limit = 1 if goes_alone else run.limits.effects_per_checkpoint_max
+    limit = 1 if goes_alone or node.reads_once else run.limits.effects_per_checkpoint_max
     documents = sequence.documents.items[frame.next : frame.next + limit]
     chosen = []
     for document in documents:
@@ -1032,4 +1039,6 @@ def _fail_document(
         frame.stage = Stage.IDLE
         return False
     operation_progress.finish_document(frame, outputs)
+    if node.reads_once:
+        single_reads.on_failed(run, frame, failure)
     return True

@@ -9,6 +9,7 @@ import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import replace
 from functools import partial
+from itertools import groupby
 from typing import Any, Final
 
 from molecule.component.batches.contract import NO_BATCHES
@@ -159,6 +160,8 @@ class BlockRun:
 
     async def _operation(self, step: StepNode, documents: list[Document]) -> list[Document]:
         step, declared = replace(step, when=None), step.capabilities
+        if step.reads_once:
+            documents = [next(own) for _, own in groupby(documents, self._owner)]
         has_results = declared.returns_results or step.output.mode is OutputMode.KEEP
         takes_batch = declared.looks_up_batches or (declared.writes_batches and has_results)
         if step.writes.kind is WriteKind.DELETE and len(self._indexes) > 1:

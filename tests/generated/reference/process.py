@@ -36,7 +36,7 @@ def _has_parts(steps):
 
 def _run(steps, rows, context):
     for at, step in enumerate(steps):
-        if any(one["type"] in MERGING for one in all_steps([step])):
+        if any(one["type"] in (*MERGING, "target.report") for one in all_steps([step])):
             for block in context.blocks:
                 block.has_merged = True
         rows = [row for row in rows if not context.has_failed(row)]
@@ -96,6 +96,20 @@ def _per_row(step, rows, context):
     except StepFailed:
         context.shared.update(before)
         raise
+
+
+def _report(step, rows, context):
+    """Read once for the list, unless something needs a result for each document."""
+    is_each = "when" in step or step.get("output") is not None
+    for block in context.blocks:
+        if is_each or (block.step["type"] == "foreach" and block.step.get("size", 1) == 1):
+            break
+        is_each = "into" in block.step
+    if is_each:
+        return _per_row(step, rows, context)
+    if len(rows) > 1 and any(name in str(context.later) for name in ("$parent", "$properties")):
+        raise Unspecified
+    return _per_row(step, rows[:1], context)
 
 
 def _per_list(step, rows, context):
@@ -283,4 +297,5 @@ _KINDS = {
     **dict.fromkeys(("decision", "route", "validate"), _routing),
     **dict.fromkeys(_BLOCKS, _block),
     "return": _return,
+    "target.report": _report,
 }

@@ -124,6 +124,9 @@ PER_ROW = {
     "filter": lambda step, row, context: [row] if evaluate(step["if"], row, context) else [],
     "split": lambda step, row, context: row.children(evaluate(step["path"], row, context)),
     "target.rows": lambda step, row, context: row.children(evaluate(step["of"], row, context)),
+    "target.report": lambda _, row, __: row.children(
+        [{"id": 90, "k": "a", "n": 1}, {"id": 91, "k": "b", "n": 2}]
+    ),
     "log": lambda _, row, __: [row],
     "wait": lambda _, row, __: [row],
     "stop": lambda *_: [],

@@ -134,6 +134,10 @@ EXTRACT, WRITE = "{id: x, type: sql.extract}", "{id: w, type: delta.write}"
         ),
         (process(READ), []),
         (
+            process(READ.replace("}", ", accept_warnings: [multiplied_rows]}"), 2),
+            ["`accept_warnings: [multiplied_rows]` in step read"],
+        ),
+        (
             process(f"{{id: t, type: try, body: [{GRAPHQL}]}}"),
             ["`if_error_detected: warn` in step a"],
         ),

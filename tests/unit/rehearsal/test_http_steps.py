@@ -14,6 +14,7 @@ REFUSAL = {
     "body": {"request": "a", "file": {"digest": "d", "size": 1}, "reason": "no stock"},
 }
 ASK = "{id: ask, type: http.request, connection: desk%s}"
+PER_DOCUMENT = ", query: {of: '${id ?? 0}'}"
 SAVE = "{id: save, type: http.request, connection: desk, method: PUT}"
 WHY = (
     "{id: why, type: map, to: {status: $error.status, headers: $error.headers, body: $error.body}}"
@@ -43,7 +44,7 @@ def test_24_pages_finish_although_every_11th_request_is_throttled():
 def test_each_input_document_gets_its_own_pages(effect):
     responses = [page(1, 2), page(3), page(), page(4), page()]
     documents = [{"n": n} for n in (1, 2, 3, 4)]
-    steps = PAGINATE % f", effect: {effect}"
+    steps = PAGINATE % f"{PER_DOCUMENT}, effect: {effect}"
     assert (
         problems(steps, case({"all": responses}, documents, 2), everywhere=effect != "once") == []
     )
@@ -51,7 +52,7 @@ def test_each_input_document_gets_its_own_pages(effect):
 
 def test_a_failed_list_outputs_none_of_its_pages():
     responses = [page(1), {"status": 404}, page(2), page()]
-    steps = PAGINATE % ", on_error: drop"
+    steps = PAGINATE % f"{PER_DOCUMENT}, on_error: drop"
     assert problems(steps, case({"all": responses}, [{"n": 2}], 2), everywhere=True) == []
 
 

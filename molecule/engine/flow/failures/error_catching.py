@@ -309,4 +309,4 @@ def combines_documents(step: StepNode) -> bool:
         return False
     if step.spec.per == "list":
         return not step.spec.keeps
-    return any(map(combines_documents, chain(*step.paths.values())))
+    return step.reads_once or any(map(combines_documents, chain(*step.paths.values())))

@@ -332,7 +332,7 @@ def _takes_whole_list(step: StepNode) -> bool:
     """Return True if the step, or one nested in it outside a `foreach`, takes the whole list."""
     if step.spec.per == "list":
         return step.kind != "operation" and not step.capabilities.sees_each
-    if step.capabilities.writes_jointly:
+    if step.capabilities.writes_jointly or step.reads_once:
         return True
     inside = () if step.spec.per == "block:each" else chain(*step.paths.values())
     return any(map(_takes_whole_list, inside))

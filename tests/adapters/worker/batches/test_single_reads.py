@@ -1,7 +1,8 @@
-"""A read after a list keeps its result and warns, and each documented fix reads only once."""
+"""A read after a list outputs its rows once."""
 
 import sqlite3
 from contextlib import closing
+from itertools import count
 
 import pytest
 
@@ -15,12 +16,11 @@ WRITE = (
     "{id: all, type: combine}, "
     "{id: write, type: file.write, connection: files, path: late.csv, format: csv}"
 )
-WARNING = "the same read runs for each document and uses nothing from it"
 
 
 @pytest.fixture
 def run(tmp_path):
-    async def run(*steps, listed=130, inputs=()):
+    async def run(*steps, listed=130, inputs=(), crash_at=0):
         (tmp_path / "rows.jsonl").write_text("".join(f'{{"id": {n}}}\n' for n in range(listed)))
         with closing(sqlite3.connect(tmp_path / "a.db")) as database:
             database.executescript("CREATE TABLE t (id INT PRIMARY KEY); INSERT INTO t VALUES (0)")
@@ -29,24 +29,42 @@ def run(tmp_path):
             "db": ("sql", f"{{url: 'sqlite:///{tmp_path}/a.db'}}"),
         }
         load = Load(f"steps: [{', '.join(steps)}]", connections, *inputs)
+        messages = count(1)
+        load.die_at(lambda _: next(messages) == crash_at)
         assert (await load.outcome()).state == "COMPLETED"
         return load, len((tmp_path / "late.csv").read_text().splitlines()) - 1
 
     return run
 
 
-async def test_the_rows_are_multiplied_with_a_warning_and_counted_as_read(run):
-    load, rows = await run(LIST, SAVE, READ, WRITE)
-    assert rows == 130 * 55
-    assert load.warnings.count(WARNING) == 1
-    assert (load.node.ended.rows.read, load.node.ended.rows.written) == (rows, rows)
-
-
 @pytest.mark.parametrize("listed", [130, 5_000])
-async def test_an_aggregate_makes_the_read_run_once(run, listed):
-    count = "{id: saved, type: aggregate, count: rows}"
-    load, rows = await run(LIST, SAVE, count, READ, WRITE, listed=listed)
+async def test_the_rows_are_output_once(run, listed):
+    load, rows = await run(LIST, SAVE, READ, WRITE, listed=listed)
     assert (rows, load.warnings) == (55, "")
+
+
+@pytest.mark.parametrize("crash_at", range(1, 7))
+async def test_a_new_owner_outputs_them_once(run, crash_at):
+    assert (await run(LIST, SAVE, READ, WRITE, crash_at=crash_at))[1] == 55
+
+
+async def test_a_loop_repeats_the_read(run):
+    loop = f"{{id: each, type: foreach, steps: [{READ}]}}"
+    assert (await run(LIST, SAVE, loop, WRITE, listed=3))[1] == 9
+
+
+@pytest.mark.parametrize("listed", [3, 5_000])
+@pytest.mark.parametrize(
+    "more", [" AND id < 0, when_empty: pass", ", rows: one, on_error: continue", ", when: 'false'"]
+)
+async def test_a_read_without_a_result_can_pass_the_whole_list(run, more, listed):
+    assert (await run(LIST, SAVE, QUERY % more, WRITE, listed=listed))[1] == listed
+
+
+async def test_a_failed_read_sends_the_whole_list_to_the_catch(run):
+    body, catch = QUERY % ", rows: one", "{steps: [{id: note, type: log, message: a}]}"
+    block = f"{{id: both, type: try, body: [{body}], catch: [{catch}]}}"
+    assert (await run(LIST, SAVE, block, WRITE, listed=3))[1] == 3
 
 
 @pytest.mark.parametrize(("listed", "expected"), [(130, 55), (0, 1)])
@@ -56,10 +74,5 @@ async def test_a_path_of_its_own_reads_once_even_after_an_empty_list(run, listed
     assert (rows, load.warnings) == (expected, "")
 
 
-@pytest.mark.parametrize(
-    ("count", "more", "is_reported"),
-    [(1, "", False), (2, "", True), (2, ", accept_warnings: [multiplied_rows]", False)],
-)
-async def test_a_run_counts_the_inputs_that_lint_cannot_know(run, count, more, is_reported):
-    load, rows = await run(QUERY % more, WRITE, inputs=[{}] * count)
-    assert (rows, WARNING in load.warnings) == (count, is_reported)
+async def test_several_inputs_are_one_list(run):
+    assert (await run(READ, WRITE, inputs=[{}] * 2))[1] == 1

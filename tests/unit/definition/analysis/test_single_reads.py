@@ -1,13 +1,12 @@
-"""A read that uses nothing from its documents is reported if it receives several."""
+"""A read that uses nothing from its documents runs once for its list."""
 
 import pytest
 
 from molecule.config import Limits
-from molecule.definition.authoring.lint import lint
+from molecule.definition import package
 from molecule.definition.imported import catalog
 from tests.unit.rehearsal.case_runner import CONNECTIONS, REGISTRY
 
-CODE = "multiplied_rows"
 HOURLY = "{type: schedule, every: 1h}"
 WATCH = (
     "{type: file.watch, connection: disk, pattern: '*.csv', if_same_name: newest, "
@@ -23,10 +22,10 @@ ISSUES = "{id: read, type: redmine.issues.list, connection: redmine%s}"
 COUNT = "{id: n, type: aggregate, count: rows%s}"
 BRANCH = "{id: b, type: branch, paths: {one: [%s], two: [%s]}%s}"
 DECISION = "{id: d, type: decision, if: id > 0, then: [%s]%s}"
-JOIN = "{id: j, type: join, source: [%s], by: id, on: id, set: {a: a}}"
 LOG = "{id: note, type: log, message: a}"
 SET = "{id: s, type: set, set: {a: id}}"
-REPORTED = {
+PAIR = "{id: f, type: filter, if: id = $parent.id}"
+ONCE = {
     "query": [LIST, "{id: m, type: map, to: {id: id}}", SAVE, READ],
     "one row": [LIST, QUERY % ", rows: one"],
     "application": [LIST, ISSUES % ""],
@@ -44,9 +43,16 @@ REPORTED = {
     "in a decision": [LIST, DECISION % (READ, "")],
     "after a loop": [LIST, f"{{id: f, type: foreach, steps: [{SAVE}]}}", READ],
     "unread property": [LIST, SET, READ],
+    "shared property": ["{id: s, type: set, set: {a: $now()}}", LIST, WITH % "$properties.a"],
+    "parent of a line": [LIST, READ, "{id: l, type: split, path: lines}", PAIR],
+    "parent of a file": [LIST, READ, "{id: c, type: combine}", PAIR],
+    "in a transaction": [
+        f"{{id: t, type: transaction, connection: store, steps: [{SAVE}, {READ}]}}"
+    ],
 }
-INTENDED = {
-    "first": [READ],
+EACH = {
+    "block with into": [LIST, BRANCH % (READ, LOG, ", into: found")],
+    "paired by a script": [LIST, SET, READ, "{id: c, type: script, code: return properties}"],
     "field": [LIST, WITH % "id"],
     "document": [LIST, WITH % "$string()"],
     "parent": [LIST, WITH % "$parent.id"],
@@ -55,19 +61,9 @@ INTENDED = {
     "path": [LIST, FILE % ("read", "'${id}.csv'", "csv")],
     "condition": [LIST, QUERY % ", when: id = 1"],
     "into": [LIST, QUERY % ", rows: all, output: {into: found}"],
-    "aggregate": [LIST, SAVE, COUNT % "", READ],
-    "combine": [LIST, "{id: c, type: combine}", READ],
-    "own path": [BRANCH % (f"{LIST}, {SAVE}", READ, "")],
-    "after a branch": [BRANCH % (LIST, LOG, ""), READ],
-    "other path": [DECISION % (LIST, f", else: [{READ}]")],
-    "in a loop": [LIST, f"{{id: f, type: foreach, steps: [{READ}]}}"],
-    "after one document": [FILE % ("list", "a.json", "json"), READ],
-    "after one row": [READ.replace("id: read", "id: list, rows: one"), READ],
     "paired by parent": [LIST, READ, "{id: f, type: filter, if: id = $parent.id}"],
     "paired in a decision": [LIST, READ, DECISION.replace("0", "$parent.id") % (LOG, "")],
     "paired by property": [LIST, SET, READ, "{id: f, type: filter, if: id = $properties.a}"],
-    "source of a join": [LIST, JOIN % READ],
-    "accepted": [LIST, QUERY % f", accept_warnings: [{CODE}]"],
 }
 
 
@@ -86,36 +82,27 @@ def repository(steps):
     }
 
 
-def linted(steps, trigger=HOURLY):
+def reads_once(steps, trigger=HOURLY):
     files = repository(steps)
     files["processes/p.yaml"] = files["processes/p.yaml"].replace(
         b"{type: manual}", trigger.encode()
     )
-    result = lint(files, REGISTRY, Limits())
-    assert result.faults == ()
-    assert all(one.code != CODE for one in result.warnings), "an upgrade must not fail lint"
-    return [one for one in result.suggestions if one.code == CODE]
+    found = package.read(files, REGISTRY, Limits())
+    assert not found.findings
+    (read,) = (one for one in found.definitions["p"].declared_steps() if one.id == "read")
+    return read.reads_once
 
 
-@pytest.mark.parametrize("name", REPORTED)
-def test_lint_names_the_read_and_the_list(name):
-    (warning,) = linted(REPORTED[name])
-    assert warning.where.endswith("read")
-    assert "list and uses nothing from it" in warning.what
+@pytest.mark.parametrize("name", ONCE)
+def test_a_read_that_uses_nothing_runs_once(name):
+    assert reads_once(ONCE[name])
 
 
-@pytest.mark.parametrize("name", INTENDED)
-def test_a_read_that_runs_once_or_differs_is_not_reported(name):
-    assert linted(INTENDED[name]) == []
+@pytest.mark.parametrize("name", EACH)
+def test_a_read_whose_document_matters_runs_for_each(name):
+    assert not reads_once(EACH[name])
 
 
-@pytest.mark.parametrize(
-    ("trigger", "count"),
-    [
-        ("{type: manual}", 0),
-        ("{type: http.listen, path: /p, auth: none}", 0),
-        (WATCH, 1),
-    ],
-)
-def test_lint_reports_only_a_trigger_that_delivers_lists(trigger, count):
-    assert len(linted([SAVE, READ], trigger)) == count
+@pytest.mark.parametrize(("field", "expected"), [("file", True), ("line", False)])
+def test_the_records_of_a_file_share_only_its_name(field, expected):
+    assert reads_once([SAVE, WITH % f"$trigger.{field}"], WATCH) == expected
