@@ -11,7 +11,6 @@ from the tree, so only one record is held in memory.
 import re
 from collections import Counter
 from collections.abc import Iterable, Iterator
-from difflib import get_close_matches
 from itertools import chain
 from typing import Any, Final
 
@@ -28,6 +27,7 @@ from molecule.formats.records import (
 from molecule.formats.xml.flat_xml import FlatRecords
 from molecule.formats.xml.layout import XmlLayout
 from molecule.formats.xml.names import SEQUENCE, TEXT, XmlNames, import_etree
+from molecule.formats.xml.outline import Outline
 
 _FEED_BYTES: Final = 32 * 1024
 """A fixed feed size, so that results do not depend on how the input is chunked."""
@@ -41,9 +41,6 @@ _WARNINGS_MAX: Final = 1_000
 _NAMES_CACHED_MAX: Final = 10_000
 _LEARNED_RECORDS: Final = 1_000
 """After these first records, only one per feed adds to the shape of flat records."""
-_PATHS_MAX: Final = 200
-_PATHS_SHOWN: Final = 5
-_SIMILARITY_MIN: Final = 0.8
 _PROLOG: Final = re.compile(rb"(?:\xef\xbb\xbf)?(\s*)(<\?xml\s[^>]*>)")
 _WIDE_ENCODING: Final = re.compile(
     rb"encoding\s*=\s*.(?:utf-?(?:16|32)|ucs|unicode)", re.IGNORECASE
@@ -185,8 +182,7 @@ class _RecordReader:
         self._tagless = 0
         self._record_fed = 0
         self._report = options.report
-        self._other_paths: Counter[str] = Counter()
-        """The paths of the elements before the first record."""
+        self._outline = Outline(layout.record, self._setting)
 
     def feed(self, content: bytes, fed: int) -> Iterator[ReadResult]:
         """Parse `content`, which counts as `fed` bytes, and yield the records that it completes."""
@@ -254,6 +250,8 @@ class _RecordReader:
                 if record is not None:
                     yield self._finish_record(element)
                     record = self._record = None
+                elif not self._number:
+                    self._outline.end(element)
                 self._path.pop()
                 _free_element(element)
         if element is not None:
@@ -271,28 +269,15 @@ class _RecordReader:
         return f"line {errors[0].line}: {reason}"
 
     def check_record_was_found(self) -> None:
-        """Raise `UnreadableInput` if there was no record, but an element that was probably meant.
-
-        A file with only unrelated elements may be an export without records, so it gets a warning.
-        """
+        """Raise `UnreadableInput` if there was no record, and the file is of another kind."""
         if self._number:
             return
-        name = _bare_name(self._layout.record[-1])
-        similar = [
-            path
-            for path, count in self._other_paths.items()
-            if _bare_name(path) == name
-            or (count > 1 and get_close_matches(name, [_bare_name(path)], cutoff=_SIMILARITY_MIN))
-        ]
-        message = (
-            f"no element matches {self._setting} ({'/'.join(self._layout.record)}); the file has "
-            f"{', '.join((similar or list(self._other_paths))[:_PATHS_SHOWN])}"
-        )
-        binding = self._layout.binding
-        if similar or (binding and binding.is_global and not binding.ancestors):
-            raise UnreadableInput(message)
-        if len(self._other_paths) > 1:
-            self._report.warn(message, is_unmatched=True)
+        outline, binding = self._outline, self._layout.binding
+        if binding and binding.is_global and not binding.ancestors:
+            raise UnreadableInput(outline.describe())
+        outline.require_same_kind()
+        if outline.has_other_elements:
+            self._report.warn(outline.describe(), is_unmatched=True)
 
     def _is_long(self) -> bool:
         return self._fed - self._record_fed > self._bytes_max + _FEED_BYTES
@@ -314,9 +299,7 @@ class _RecordReader:
             self._record = element
             self._record_fed = self._fed
         elif self._record is None and not self._number:
-            other = "/".join(self._path)
-            if other in self._other_paths or len(self._other_paths) < _PATHS_MAX:
-                self._other_paths[other] += 1
+            self._outline.start(self._path, element)
 
     def _finish_record(self, element: Any) -> ReadResult:
         number, line = self._number, element.sourceline
@@ -432,10 +415,6 @@ class _ElementConverter:
 def _learn(flat: FlatRecords, record: ReadResult) -> None:
     if isinstance(record, Record):
         flat.learn(record.value)
-
-
-def _bare_name(path: str) -> str:
-    return path.rpartition("/")[2].rpartition(":")[2].casefold()
 
 
 def _ambiguous_name_message(name: str) -> str:

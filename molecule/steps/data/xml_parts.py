@@ -11,8 +11,10 @@ from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import data_error
+from molecule.formats.records import UnreadableInput
 from molecule.formats.xml.documents import InvalidXml, decode_xml, parse_xml
 from molecule.formats.xml.names import import_etree
+from molecule.formats.xml.outline import Outline
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
@@ -65,7 +67,9 @@ class XmlSplit(CoreCapabilities, standard=True):
         """Emit the parts in order."""
         del context
         emits, length = [], 0
-        for index, text in enumerate(self._parts(_root(document, self._path))):
+        root = _root(document, self._path)
+        _require_same_kind(root, self._path)
+        for index, text in enumerate(self._parts(root)):
             length += len(text)
             if index >= _PARTS_MAX or length > _OUTPUT_LENGTH_MAX:
                 message = "xml.split: the parts are too many or too large; raise `size`"
@@ -173,6 +177,22 @@ def _root(document: Document, path: list[str]) -> Any:
     if (name := _local_name(root)) != path[0]:
         raise data_error(f"element: the root element is {name}, not {path[0]}", field="element")
     return root
+
+
+def _require_same_kind(root: Any, path: list[str]) -> None:
+    if root.find("/".join(f"{{*}}{name}" for name in path[1:])) is not None:
+        return
+    outline, names = Outline(path, "element"), []
+    for event, element in import_etree().iterwalk(root, events=("start", "end"), tag="{*}*"):
+        if event == "start":
+            names.append(_local_name(element))
+            outline.start(names, element)
+        else:
+            names.pop()
+    try:
+        outline.require_same_kind()
+    except UnreadableInput as error:
+        raise data_error(str(error), field="element") from None
 
 
 def _local_name(element: Any) -> str:

@@ -63,6 +63,7 @@ def test_results(step, values, expected):
     [
         ("type: xml.split, element: r/l", "<r>", "invalid XML"),
         ("type: xml.split, element: r/l", "<s/>", "root element is s"),
+        ("type: xml.split, element: r/o/l", "<r><!-- c --><error/></r>", "r has error, but"),
         ("type: xml.combine, element: r/l", '<!DOCTYPE r [<!ENTITY e "x">]><r/>', "entities"),
         ("""type: map, to: '$records($, "csv")'""", "a,b\n1,2\n3\n4,5", "line 3"),
         ("""type: map, to: '$records($, "xml")'""", "<r/>", "layout is missing"),

@@ -96,6 +96,48 @@ def test_a_file_without_records_is_empty_and_other_content_is_a_warning() -> Non
     assert report.warnings[0].endswith("the file has orders, orders/count")
 
 
+SOAP = '<Envelope xmlns="http://schemas.xmlsoap.org/soap/envelope/"><Body>%s</Body></Envelope>'
+CAMT = '<Document xmlns="urn:iso:std:iso:20022:tech:xsd:camt.05x.001.02">%s</Document>'
+STATEMENT = CAMT % "<BkToCstmrStmt><Stmt><Id>1</Id><Bal><Amt>0</Amt></Bal></Stmt></BkToCstmrStmt>"
+NOTICE = CAMT % "<BkToCstmrDbtCdtNtfctn><Ntfctn><Id>1</Id></Ntfctn></BkToCstmrDbtCdtNtfctn>"
+
+
+@pytest.mark.parametrize(
+    ("record", "content", "reason"),
+    [
+        ("Invoice", "<CreditNote><ID>1</ID></CreditNote>", "such as CreditNote/Invoice"),
+        ("Invoice", "<error>denied</error>", "the file has error"),
+        ("Invoice", '<error code="403"/>', "the file has error"),
+        ("all/Invoice", "<all><Note>1</Note><Note>2</Note></all>", "all has Note, but"),
+        ("r/data/item", "<r><status>error</status><why>x</why></r>", "r has status, why, but"),
+        ("Envelope/Body/Found", SOAP % "<Fault><code>1</code></Fault>", "Body has Fault"),
+        ("Document/BkToCstmrStmt", NOTICE, "expects BkToCstmrStmt"),
+        ("Document/BkToCstmrStmt/Stmt/Ntry", NOTICE, "expects BkToCstmrStmt"),
+        ("c/Request/Order/Item", "<c><Head/><Request><Bill/></Request></c>", "expects Order"),
+    ],
+)
+def test_a_document_of_another_kind_is_unreadable(record: str, content: str, reason: str) -> None:
+    with pytest.raises(UnreadableInput, match=reason):
+        values(content.encode(), {"record": record})
+
+
+@pytest.mark.parametrize(
+    ("record", "content"),
+    [
+        ("order", "<orders>\n</orders>"),
+        ("order", "<export><orders/></export>"),
+        ("orders/order", '<orders day="1"><header><by>Ann</by></header></orders>'),
+        ("export/orders/order", "<export><header>1</header><orders/></export>"),
+        ("export/orders/order", "<export/>"),
+        ("Envelope/Body/Found/item", SOAP % "<Found/>"),
+        ("Document/BkToCstmrStmt/Stmt/Ntry", STATEMENT),
+        ("Document/BkToCstmrStmt/Stmt/Ntry/NtryDtls/TxDtls", STATEMENT),
+    ],
+)
+def test_a_right_document_may_have_no_records(record: str, content: str) -> None:
+    assert values(content.encode(), {"record": record}) == []
+
+
 def test_the_outermost_repeated_element_is_suggested_as_the_record() -> None:
     assert detect_record(ORDERS[:-20]) == "orders/order"
     assert detect_record(b"<order><id>1</id></order>") == "order"
@@ -245,7 +287,7 @@ def test_a_piece_without_a_tag_is_given_up_before_it_fills_the_memory(
 
 
 @pytest.mark.parametrize(
-    ("record", "good"), [("b", 20_000), ("all/b/c", 20_000), ("d", 0), ("all", 0)]
+    ("record", "good"), [("b", 20_000), ("all/b/c", 20_000), ("all/b/c/d", 0), ("all", 0)]
 )
 def test_processed_elements_are_removed_from_the_tree(
     monkeypatch: pytest.MonkeyPatch, record: str, good: int
