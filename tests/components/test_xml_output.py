@@ -8,9 +8,9 @@ from dataclasses import replace
 import pytest
 from lxml import etree
 
-from molecule.connector_base.http.request_bodies import BodyEncoder
 from molecule.connectors.mail import mime
 from molecule.expression.names import Names
+from molecule.formats.http.body_encoding import BodyEncoder
 from molecule.formats.text_encoding import transcode
 from molecule.formats.writing import write
 from molecule.model.errors import StepError

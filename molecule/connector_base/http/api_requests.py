@@ -8,9 +8,9 @@ from molecule.component.contract import Request
 from molecule.connector_base.http.json_api import JSON
 from molecule.connector_base.http.messages import check_data_headers, sanitize_path, with_query
 from molecule.connector_base.http.parameters import to_pairs
-from molecule.connector_base.http.request_bodies import BodyEncoder
 from molecule.expression.expression import data_error, format_value
 from molecule.expression.template import format_scalar
+from molecule.formats.http.body_encoding import BodyEncoder
 
 
 def api_request(

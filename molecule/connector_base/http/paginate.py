@@ -48,7 +48,6 @@ from molecule.connector_base.http.messages import (
     with_query,
     without_entries,
 )
-from molecule.connector_base.http.request_bodies import BodyEncoder
 from molecule.connector_base.http.responses import body_errors, web_pages
 from molecule.connector_base.http.responses.error_responses import (
     BODY_ERROR,
@@ -61,6 +60,7 @@ from molecule.connector_base.support import saved_cursors
 from molecule.connector_base.support.cursor_values import NUMBER
 from molecule.expression.expression import NOTHING, Expression, data_error, format_value
 from molecule.expression.names import Names
+from molecule.formats.http.body_encoding import BodyEncoder
 from molecule.formats.schema_field import record_schema, schema_of
 from molecule.formats.schemas.json_schema import Schema
 from molecule.model.codec import lossless_json, payload

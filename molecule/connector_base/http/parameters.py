@@ -4,28 +4,14 @@ Invariant: a list has one parameter or item per element, and a null is left out.
 null, as an empty field, because that is how a form clears a value.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from typing import Any
 
 from molecule.expression.expression import data_error, format_value
 from molecule.expression.names import Names
 from molecule.expression.template import Template, format_scalar
+from molecule.formats.http.form_fields import flatten
 from molecule.model.document import Document
-
-
-def flatten(name: str, value: Any) -> Iterator[tuple[str, Any]]:
-    """Flatten a field: `a=1&a=2` for a list of scalars, else `a[b]=1` and `a[0][b]=1`."""
-    if isinstance(value, dict):
-        for key, item in sorted(value.items()):
-            yield from flatten(f"{name}[{key}]", item)
-    elif isinstance(value, list):
-        is_nested = "[" in name.removesuffix("[]") or any(
-            isinstance(item, dict | list) for item in value
-        )
-        for index, item in enumerate(value):
-            yield from flatten(f"{name}[{index}]" if is_nested else name, item)
-    else:
-        yield name, value
 
 
 def query_pairs(template: Template, document: Document, names: Names) -> list[tuple[str, str]]:

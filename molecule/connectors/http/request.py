@@ -18,13 +18,10 @@ from molecule.component.mappings.empty_fields import for_update
 from molecule.component.purposes import Purpose
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
-from molecule.connector_base.http import request_bodies
 from molecule.connector_base.http.connector import SAFE_METHODS, Http
-from molecule.connector_base.http.content_types import ContentType
 from molecule.connector_base.http.lists import first_pages
 from molecule.connector_base.http.lists.completeness import incomplete_list
 from molecule.connector_base.http.messages import REQUEST_HEAD_FIELDS, RequestHead
-from molecule.connector_base.http.request_bodies import body_value
 from molecule.connector_base.http.responses import body_errors, item_results
 from molecule.connector_base.http.responses.error_responses import client_status_error
 from molecule.connector_base.http.responses.response_bodies import (
@@ -36,6 +33,9 @@ from molecule.connector_base.http.responses.response_bodies import (
 from molecule.connectors.http import declared_writes
 from molecule.connectors.http.responses import doubts, throttled_items
 from molecule.formats.fixed_scale import scaled_type
+from molecule.formats.http import body_encoding
+from molecule.formats.http.body_encoding import body_value
+from molecule.formats.http.content_types import ContentType
 from molecule.formats.schema_field import schema_of
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
@@ -70,7 +70,7 @@ _EFFECTS: Final = {"PUT": Effect.IDEMPOTENT, "DELETE": Effect.IDEMPOTENT}
                 "header says: JSON (the default), form, multipart, XML, CSV or text.",
                 required=False,
             ),
-            **request_bodies.FIELDS,
+            **body_encoding.FIELDS,
             "schema": Field.schema(
                 "Schema of the response to a GET, and of the request body for other methods. See "
                 "[formats](formats.md#schemas)."
@@ -159,7 +159,7 @@ class HttpRequest(CoreCapabilities, standard=True):
         self._templates = [config.optional_template(name) for name in ("path", "query", "body")]
         self._schema = schema_of(config)
         self.fails_alone = self._schema is not None
-        self._encoder = request_bodies.BodyEncoder(
+        self._encoder = body_encoding.BodyEncoder(
             config.anything("layout"), self._schema, is_update=self._method in ("PATCH", "PUT")
         )
         self._is_full = config.text("response") == "full"

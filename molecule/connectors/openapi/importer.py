@@ -14,12 +14,12 @@ from molecule.component.imported_api import (
     unique_name,
 )
 from molecule.connector_base.http.connector import SAFE_METHODS
-from molecule.connector_base.http.content_types import ContentType
 from molecule.connectors.openapi import starter_connection
 from molecule.connectors.openapi.documents import Documents, Node, short_text
 from molecule.connectors.openapi.operation import BODY, OPTION_NAMES
 from molecule.connectors.openapi.parameters import DELIMITERS, PLACEHOLDER
 from molecule.connectors.openapi.schemas import Schemas
+from molecule.formats.http.content_types import ContentType
 from molecule.model.effect import Effect
 from molecule.model.errors import InvalidConfig
 

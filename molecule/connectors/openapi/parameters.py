@@ -10,11 +10,12 @@ from molecule.component.config import Config
 from molecule.component.imported_api import ApiOperation
 from molecule.component.writes import Writes
 from molecule.connector_base.http.messages import RequestHead, sanitize_path, with_query
-from molecule.connector_base.http.parameters import flatten, query_pairs, without_nulls
+from molecule.connector_base.http.parameters import query_pairs, without_nulls
 from molecule.connectors.http import declared_writes
 from molecule.expression.expression import data_error
 from molecule.expression.names import Names
 from molecule.expression.template import Template, format_scalar
+from molecule.formats.http.form_fields import flatten
 from molecule.model.codec import lossless_json
 from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig

@@ -10,7 +10,6 @@ from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.data_flow import DataFlow
 from molecule.component.imported_api import Api, ApiOperation
 from molecule.component.writes import SENDS
-from molecule.connector_base.http.content_types import ContentType
 from molecule.connector_base.http.messages import sanitize_path
 from molecule.connector_base.http.responses.error_responses import client_status_error
 from molecule.connectors.soap import wsdl
@@ -20,6 +19,7 @@ from molecule.connectors.soap.faults import fault_error
 from molecule.connectors.soap.xsd.decoding import Decoder, as_map, to_xml
 from molecule.connectors.soap.xsd.encoding import Encoder
 from molecule.expression.expression import data_error
+from molecule.formats.http.content_types import ContentType
 from molecule.formats.xml.documents import InvalidXml, decode_xml, parse_xml
 from molecule.formats.xml.names import import_etree
 from molecule.formats.xml.xsd.layout import UNKNOWN

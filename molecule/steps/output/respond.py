@@ -1,12 +1,7 @@
 """The `respond` step: send the HTTP response now and continue the execution."""
 
-import re
 from typing import Any, Final
 
-from molecule.component.batches.binary_fields import (
-    content_of,
-    is_binary_media,
-)
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
@@ -16,10 +11,11 @@ from molecule.component.listener_protocols import HEADER_LENGTH_MAX, HEADER_NAME
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import format_value
-from molecule.formats.fixed_scale import scaled_type, with_scales
-from molecule.formats.xml.declarations import with_xml_encoding
+from molecule.formats.fixed_scale import scaled_type
+from molecule.formats.http import body_encoding
+from molecule.formats.http.content_types import ContentType
 from molecule.model.codec import lossless_json
-from molecule.model.document import Document
+from molecule.model.document import Document, Stored
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 
@@ -41,7 +37,12 @@ _WITHOUT_BODY: Final = (204, 304)
             "headers": Field.template(
                 "Response headers, as names mapped to strings.", required=False
             ),
-            "body": Field.template("Response body. Default: the document's value.", required=False),
+            "body": Field.template(
+                "Response body, which is encoded as the `Content-Type` header says. Default: the "
+                "document's value.",
+                required=False,
+            ),
+            "layout": body_encoding.FIELDS["layout"].added_in("0.9.0"),
         },
         of_whole=True,
         errors="`data` (`answer`): the status, a header or the body cannot be sent.",
@@ -72,6 +73,7 @@ class Respond(CoreCapabilities, standard=True):
         self._status = config.template("status")
         self._headers = config.optional_template("headers")
         self._body = config.optional_template("body")
+        self._encoder = body_encoding.BodyEncoder(config.anything("layout"))
 
     @property
     def fixed_status(self) -> int | None:
@@ -94,22 +96,40 @@ class Respond(CoreCapabilities, standard=True):
         status = _parse_status(self._status.value(document, names))
         raw_headers = self._headers.value(document, names) if self._headers is not None else {}
         headers = _parse_headers(raw_headers)
-        content_type = dict(headers).get("content-type", "")
-        takes_bytes = is_binary_media(content_type)
-        body = content_of(self._body, document, names, takes_bytes=takes_bytes)
-        if isinstance(body, dict | list):
-            body = with_scales(body, scaled_type(self._body, document, names))
-        media_type, content = _encode_body(body, content_type)
-        if status in _WITHOUT_BODY:
-            content = b""
-        elif all(name != "content-type" for name, _ in headers):
-            headers = (*headers, ("content-type", media_type))
+        content = b""
+        if status not in _WITHOUT_BODY:
+            body = body_encoding.body_value(self._body, document, names, headers)
+            content, headers = self._encode(
+                body, headers, document, scaled_type(self._body, document, names)
+            )
         if len(content) > BODY_BYTES_MAX:
             raise _response_error(
                 f"the body has {len(content)} bytes, but the limit is {BODY_BYTES_MAX}"
             )
-        context.answers.append(Answer(status, headers, content))
+        context.answers.append(Answer(status, tuple(headers.items()), content))
         return Emit(None, document)
+
+    def _encode(
+        self, body: Any, headers: dict[str, str], document: Document, value_type: str
+    ) -> tuple[bytes, dict[str, str]]:
+        headers = {**headers, "content-type": headers.get("content-type") or _default_type(body)}
+        declared = ContentType.parse(headers["content-type"])
+        if isinstance(body, dict | list) and not body_encoding.holds_structure(declared):
+            raise _response_error(
+                f"a map or a list cannot be sent as {declared.media_type}; make the body a string "
+                "or bytes, or change the content-type"
+            )
+        if body in (None, "") and not (body is None and declared.is_json):
+            return b"", headers
+        if isinstance(body, str) and declared.is_json and body_encoding.is_json_text(body):
+            body = body.encode()
+        try:
+            content, headers = self._encoder.encode(body, headers, document, value_type)
+        except StepError as error:
+            raise _response_error(error.message) from None
+        if not isinstance(content, bytes):
+            raise _response_error(f"the body is larger than the limit of {BODY_BYTES_MAX} bytes")
+        return content, headers
 
 
 def _parse_status(value: Any) -> int:
@@ -119,7 +139,7 @@ def _parse_status(value: Any) -> int:
     return number
 
 
-def _parse_headers(raw_headers: Any) -> tuple[tuple[str, str], ...]:
+def _parse_headers(raw_headers: Any) -> dict[str, str]:
     if not isinstance(raw_headers, dict):
         raise _response_error("headers must map names to strings")
     if len(raw_headers) > _HEADERS_MAX:
@@ -141,31 +161,13 @@ def _parse_headers(raw_headers: Any) -> tuple[tuple[str, str], ...]:
             )
         if value is not None:  # Omit a null header, like a missing field.
             headers.append((key, text))
-    return tuple(sorted(headers))
+    return dict(sorted(headers))
 
 
-def _encode_text(text: str, content_type: str) -> bytes:
-    named = re.search(r"""charset\s*=\s*["']?([\w.:-]+)""", content_type.lower())
-    charset = named[1] if named else "utf-8"
-    try:
-        return with_xml_encoding(text, charset).encode(charset)
-    except LookupError:
-        return with_xml_encoding(text).encode()
-    except UnicodeEncodeError as error:
-        raise _response_error(
-            f"the charset {charset} lacks {error.object[error.start]!r}; declare charset=utf-8"
-        ) from None
-
-
-def _encode_body(value: Any, content_type: str) -> tuple[str, bytes]:
-    if isinstance(value, bytes):
-        return "application/octet-stream", value
-    if isinstance(value, str):
-        return "text/plain; charset=utf-8", _encode_text(value, content_type)
-    try:
-        return "application/json", lossless_json.dumps_outgoing(value)
-    except TypeError as error:
-        raise _response_error(f"the body cannot be sent as JSON: {error}") from None
+def _default_type(body: Any) -> str:
+    if isinstance(body, bytes | Stored):
+        return "application/octet-stream"
+    return "text/plain; charset=utf-8" if isinstance(body, str) else "application/json"
 
 
 def _response_error(message: str) -> StepError:

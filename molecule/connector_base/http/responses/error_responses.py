@@ -10,12 +10,12 @@ from typing import Any, Final
 
 from molecule.component.contract import Request
 from molecule.connector_base.http.authentication import challenges
-from molecule.connector_base.http.content_types import ContentType
 from molecule.connector_base.http.messages import HttpSender
 from molecule.connector_base.http.responses.response_bodies import decode_text, parse_body
 from molecule.connector_base.http.simple_requests import SAFE_METHODS
 from molecule.expression.expression import NOTHING, Expression
 from molecule.expression.names import Names
+from molecule.formats.http.content_types import ContentType
 from molecule.model.codec import payload
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError

@@ -5,10 +5,10 @@ import codecs
 from collections.abc import Mapping
 from typing import Any, Final
 
-from molecule.connector_base.http.content_types import ContentType
 from molecule.connector_base.http.responses import web_pages
 from molecule.expression.expression import data_error
 from molecule.formats.bodies import decode_body, format_of
+from molecule.formats.http.content_types import ContentType
 from molecule.formats.reading import parse_json
 from molecule.formats.records import UnreadableInput
 from molecule.formats.schemas.json_schema import Schema

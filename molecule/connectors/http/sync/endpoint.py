@@ -14,7 +14,6 @@ from molecule.component.sync.sides import SyncRecord, SyncSide
 from molecule.connector_base.http import empty_filters
 from molecule.connector_base.http.messages import HttpSender, RequestHead
 from molecule.connector_base.http.paginate import holds_only_error
-from molecule.connector_base.http.request_bodies import BodyEncoder
 from molecule.connector_base.http.responses import body_errors, web_pages
 from molecule.connector_base.http.responses.error_responses import (
     BODY_ERROR,
@@ -26,6 +25,7 @@ from molecule.connector_base.http.responses.response_bodies import parse_body, p
 from molecule.connectors.http.sync.records import as_list, record_of, value_at
 from molecule.connectors.http.sync.settings import address_of, request_config
 from molecule.expression.names import Names
+from molecule.formats.http.body_encoding import BodyEncoder
 from molecule.model.document import Document
 from molecule.model.effect import Blame, ErrorClass
 from molecule.model.errors import InvalidConfig, StepError

@@ -1,4 +1,4 @@
-"""Encode a request body as its content type says, with the fields in their own order."""
+"""Encode an HTTP body as its content type says, with the fields in their own order."""
 
 import base64
 import hashlib
@@ -14,13 +14,13 @@ from molecule.component.batches.binary_fields import (
     with_bytes,
 )
 from molecule.component.spec import Field, FieldKind
-from molecule.connector_base.http.content_types import ContentType, xml_charset
-from molecule.connector_base.http.parameters import flatten
 from molecule.expression.expression import data_error
 from molecule.expression.names import Names
 from molecule.expression.template import Template, format_scalar, typed_content
 from molecule.formats import writing
 from molecule.formats.fixed_scale import with_scales
+from molecule.formats.http.content_types import ContentType, xml_charset
+from molecule.formats.http.form_fields import flatten
 from molecule.formats.layouts import read_layout
 from molecule.formats.schemas.json_schema import Schema
 from molecule.formats.xml.declarations import is_markup, with_xml_encoding
@@ -52,7 +52,7 @@ _NAME_ESCAPES: Final = str.maketrans({'"': "%22", "\r": "%0D", "\n": "%0A"})
 
 
 class BodyEncoder:
-    """Encodes the request bodies of one step."""
+    """Encodes the bodies of one step."""
 
     def __init__(
         self, layout: Any = None, schema: Schema | None = None, *, is_update: bool = False
@@ -142,6 +142,24 @@ class BodyEncoder:
             raise data_error(error.message, field="layout") from None
         except LookupError:
             raise _body_error(f"the charset {charset} is unknown") from None
+
+
+def holds_structure(declared: ContentType) -> bool:
+    """Return whether a map or a list has an encoding of this type. JSON is also plain text."""
+    return (
+        declared.is_xml
+        or "json" in declared.media_type
+        or declared.media_type in (_FORM, _MULTIPART, "text/csv", "text/plain")
+    )
+
+
+def is_json_text(text: str) -> bool:
+    """Return whether a string holds a JSON value."""
+    try:
+        lossless_json.loads(text.encode())
+    except ValueError:
+        return False
+    return True
 
 
 def body_value(
