@@ -21,7 +21,7 @@ from molecule.formats.records import (
 )
 from molecule.formats.schemas.json_schema import Schema
 from molecule.formats.text_input import marked_charset, peek
-from molecule.formats.xml.reading import detect_record
+from molecule.formats.xml.layout_detection import detect_layout
 
 _RECORD_BYTES_MAX: Final = 1024 * 1024
 _CHARSET_PROBE_BYTES: Final = 8 * 1024 * 1024
@@ -117,7 +117,7 @@ def _options(source: Source, settings: Settings) -> tuple[ReadOptions, dict[str,
     if format_ is None:
         format_ = detect_format(*_first_content(source, compression, members))
     if format_ == "xml" and layout is None and settings.schema is None:
-        layout = {"record": detect_record(_first_content(source, compression, members)[1])}
+        layout = detect_layout(_first_content(source, compression, members)[1])
     is_whole = format_ in SINGLE_RECORD_FORMATS and layout is None
     bytes_max = settings.record_bytes_max or (
         settings.file_bytes_max if is_whole else _RECORD_BYTES_MAX

@@ -17,6 +17,8 @@ from molecule.model.settings.optional_extras import install_hint
 TEXT: Final = "_"
 SEQUENCE: Final = "#order"
 """The field that lists the names of an element's children, if children of one name are apart."""
+PIECES: Final = "#text"
+"""The field with the texts around the children of mixed content. `SEQUENCE` has their places."""
 XML_NAMESPACE: Final = "http://www.w3.org/XML/1998/namespace"
 _XML: Final = {"xml": XML_NAMESPACE}
 _TAG: Final = re.compile(r"(?:\{(.*)\})?(.*)", re.DOTALL)

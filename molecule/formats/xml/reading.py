@@ -2,7 +2,8 @@
 
 Every element becomes a map: children by name, attributes as `_NAME` and text as `_`. An element is
 therefore a map whether or not it happens to have attributes or children. If children alternate,
-`#order` has their sequence. With a schema, `bound_reading` converts the elements instead.
+`#order` has their sequence, and in mixed content `#text` has the texts between them. With a schema,
+`bound_reading` converts the elements instead.
 
 External resources are never loaded and entities are never expanded. Finished elements are removed
 from the tree, so only one record is held in memory.
@@ -26,7 +27,7 @@ from molecule.formats.records import (
 )
 from molecule.formats.xml.flat_xml import FlatRecords
 from molecule.formats.xml.layout import XmlLayout
-from molecule.formats.xml.names import SEQUENCE, TEXT, XmlNames, import_etree
+from molecule.formats.xml.names import PIECES, SEQUENCE, TEXT, import_etree
 from molecule.formats.xml.outline import Outline
 
 _FEED_BYTES: Final = 32 * 1024
@@ -115,34 +116,6 @@ def xml_records(
         raise UnreadableInput(f"invalid XML: {reader.first_error() or error}") from None
     yield from reader.records(0)
     reader.check_record_was_found()
-
-
-def detect_record(beginning: bytes) -> str:
-    """Suggest `layout.record` from the start of a file: the outermost element that repeats.
-
-    Returns the root element if no element with children or attributes repeats.
-    """
-    etree, names = import_etree(), XmlNames()
-    parser = etree.XMLParser(recover=True, resolve_entities=False, no_network=True)
-    try:
-        root = etree.fromstring(beginning.lstrip(), parser)
-    except etree.XMLSyntaxError:
-        root = None
-    if root is None:
-        # The reader explains what is wrong with the file.
-        return "record"
-    level = [(names.field_name(root.tag), root)]
-    while level:
-        level = [
-            (f"{path}/{names.field_name(child.tag)}", child)
-            for path, parent in level
-            for child in parent.iterchildren(etree.Element)
-            if len(child) or child.attrib
-        ]
-        for path, count in Counter(path for path, _ in level).most_common(1):
-            if count > 1:
-                return path
-    return names.field_name(root.tag)
 
 
 def _rechunk(chunks: Iterable[bytes]) -> Iterator[bytes]:
@@ -351,7 +324,7 @@ class _ElementConverter:
         for tag, text in element.items():
             name = f"_{self._names.field_name(tag)}"
             if name in fields:
-                raise _InvalidElement(element.sourceline, _ambiguous_name_message(name))
+                raise _InvalidElement(element.sourceline, _name_clash(name, element, tag))
             size += len(name) + len(text)
             fields[name] = text
         if len(element):
@@ -383,7 +356,7 @@ class _ElementConverter:
             if name not in tags:
                 tags[name], fields[name] = tag, [value] if is_list else value
             elif tags[name] != tag:
-                raise _InvalidElement(child.sourceline, _ambiguous_name_message(name))
+                raise _InvalidElement(child.sourceline, _name_clash(name, element, tag, tags[name]))
             else:
                 do_alternate |= name != previous
                 if isinstance(fields[name], list):
@@ -395,13 +368,31 @@ class _ElementConverter:
                 between += tail
         if do_alternate:
             fields[SEQUENCE] = [self._field_of(child.tag)[0] for child in element]
-        if between := between.strip():
-            raise _InvalidElement(
-                element.sourceline,
-                f"{self._names.field_name(element.tag)}: mixed content (text between child "
-                f"elements) is not supported: {between[:40]!r}",
-            )
+        if between.strip():
+            fields[TEXT] = text = "".join(element.itertext())
+            size += len(text) + self._add_pieces(fields, element)
         return size
+
+    def _add_pieces(self, fields: dict[str, Any], element: Any) -> int:
+        """Add the texts around an element's children, and return their size.
+
+        Inside mixed content, white space separates words, so the descendants keep theirs too.
+        """
+        pieces = [element.text] if element.text else []
+        order, size, counts = [PIECES] * len(pieces), 0, Counter[str]()
+        for child in element:
+            name = self._field_of(child.tag)[0]
+            value = fields[name][counts[name]] if isinstance(fields[name], list) else fields[name]
+            counts[name] += 1
+            if len(child) and PIECES not in value:
+                size += self._add_pieces(value, child)
+            order.append(name)
+            if child.tail:
+                pieces.append(child.tail)
+                order.append(PIECES)
+        if pieces:
+            fields[PIECES], fields[SEQUENCE] = pieces, order
+        return size + sum(map(len, pieces))
 
     def _field_of(self, tag: str) -> tuple[str, bool]:
         own = self._names.field_name(tag)
@@ -417,8 +408,16 @@ def _learn(flat: FlatRecords, record: ReadResult) -> None:
         flat.learn(record.value)
 
 
-def _ambiguous_name_message(name: str) -> str:
-    return f"the name {name} is used in two namespaces; assign them prefixes in layout.namespaces"
+def _name_clash(name: str, parent: Any, *tags: str) -> str:
+    etree = import_etree()
+    spaces = [etree.QName(tag).namespace for tag in tags]
+    own = etree.QName(parent).namespace
+    other = next((one for one in spaces if one and one != own), own) or "URI"
+    prefix = next((key for key, uri in parent.nsmap.items() if key and uri == other), "other")
+    return (
+        f"the name {name} is used in two namespaces; give one a prefix, as in "
+        f'`namespaces: {{{prefix}: "{other}"}}` in the layout'
+    )
 
 
 def _free_element(element: Any) -> None:

@@ -14,7 +14,7 @@ from molecule.expression.expression import data_error
 from molecule.formats import decimal_strings
 from molecule.formats.xml.declarations import declared_name
 from molecule.formats.xml.layout import XmlLayout
-from molecule.formats.xml.names import SEQUENCE, TEXT, import_etree
+from molecule.formats.xml.names import PIECES, SEQUENCE, TEXT, import_etree
 
 _DEPTH_MAX: Final = 100
 _CACHED_MAX: Final = 1_024
@@ -103,14 +103,20 @@ class _Writer:
             element.text = _text(value, name)
             return
         attributes, children = self._members(name, tuple(value))
-        if TEXT in value:
+        if TEXT in value and PIECES not in value:
             element.text = text = _text(value[TEXT], name)
             if children and text:
-                raise ValueError(f"{name}: an element cannot have both text and child elements")
+                raise ValueError(
+                    f"{name}: an element cannot have both text and child elements; for mixed "
+                    f"content, put the texts in `{PIECES}` and their places in `{SEQUENCE}`"
+                )
         for key in attributes:
             if value[key] is not None:
                 tag = self._tag(key[1:], is_attribute=True)
                 element.set(tag, _text(value[key], f"{name}.{key}"))
+        if PIECES in value:
+            self._fill_mixed(element, name, value, dict(children), depth)
+            return
         if SEQUENCE in value and self._declared_order(name) is None:
             paths = dict(children)
             for key, item in _in_sequence(value, paths, name):
@@ -125,14 +131,33 @@ class _Writer:
                 if item is not None:
                     self.fill(self.element(element, key), path, item, depth=depth + 1)
 
+    def _fill_mixed(
+        self, element: Any, name: str, value: dict[str, Any], paths: dict[str, str], depth: int
+    ) -> None:
+        last = None
+        for key, item in _in_sequence(value, paths, name):
+            if key != PIECES:
+                last = self.element(element, key)
+                self.fill(last, paths[key], item, depth=depth + 1)
+            elif last is None:
+                element.text = (element.text or "") + _text(item, name)
+            else:
+                last.tail = (last.tail or "") + _text(item, name)
+        # A step that has replaced the text, perhaps to hide it, must not get the old one written.
+        if TEXT in value and _text(value[TEXT], name) != "".join(element.itertext()):
+            raise ValueError(
+                f"{name}: `{TEXT}` differs from the text in `{PIECES}` and the child elements; "
+                f"remove `{TEXT}`, or else those fields"
+            )
+
     def _members_of(
         self, name: str, keys: tuple[str, ...]
     ) -> tuple[list[str], list[tuple[str, str]]]:
         """Return an element's attributes, and its children with their paths, in order."""
         attributes = [key for key in keys if key.startswith("_") and key != TEXT]
-        children = self._ordered(
-            name, [key for key in keys if not key.startswith("_") and key != SEQUENCE]
-        )
+        children = [key for key in keys if not key.startswith("_") and key != SEQUENCE]
+        if PIECES not in keys:  # Reordering the words of a sentence would change it.
+            children = self._ordered(name, children)
         return attributes, [(key, f"{name}/{key}" if self._has_paths else key) for key in children]
 
     def _tag(self, name: str, *, is_attribute: bool = False) -> str:
@@ -166,7 +191,7 @@ def _in_sequence(
     A step may have changed the children. A name without a child left is skipped. A further child
     follows the last one of its name, or else of the field before it.
     """
-    sequence = value[SEQUENCE] or []
+    sequence = value.get(SEQUENCE) or []
     if not isinstance(sequence, list) or not all(isinstance(key, str) for key in sequence):
         raise ValueError(f"{name}.{SEQUENCE}: must be a list of the names of child elements")
     positions = defaultdict(list)

@@ -22,7 +22,7 @@ from molecule.formats.records import (
     UnreadableInput,
 )
 from molecule.formats.writing import write
-from molecule.formats.xml.reading import detect_record
+from molecule.formats.xml.layout_detection import detect_layout
 from molecule.model.errors import InvalidConfig, StepError
 
 ORDERS = b"""<?xml version="1.0"?>
@@ -139,8 +139,8 @@ def test_a_right_document_may_have_no_records(record: str, content: str) -> None
 
 
 def test_the_outermost_repeated_element_is_suggested_as_the_record() -> None:
-    assert detect_record(ORDERS[:-20]) == "orders/order"
-    assert detect_record(b"<order><id>1</id></order>") == "order"
+    assert detect_layout(ORDERS[:-20]) == {"record": "orders/order"}
+    assert detect_layout(b"<order><id>1</id></order>") == {"record": "order"}
 
 
 def test_an_element_name_may_start_with_an_underscore() -> None:
@@ -178,10 +178,6 @@ def test_names_have_the_prefixes_of_the_layout_and_never_those_of_the_file() -> 
 @pytest.mark.parametrize(
     ("inner", "reason"),
     [
-        (
-            b"<b>some <i>bold</i> text</b>",
-            "b: mixed content (text between child elements) is not supported: 'some  text'",
-        ),
         (b'<b/><q:b xmlns:q="urn:q"/>', "the name b is used in two namespaces"),
         (b'<b x="1" q:x="2" xmlns:q="urn:q"/>', "the name _x is used in two namespaces"),
         (b"<b>" * 100 + b"</b>" * 100, "elements are nested more than 100 levels deep"),
@@ -386,6 +382,52 @@ def test_the_layout_overrides_a_sequence_and_an_invalid_sequence_is_refused() ->
     assert b"<r><b>3</b><a>1</a><a>2</a></r>" in written(row, layout)
     with pytest.raises(StepError, match=r"r\.#order: must be a list of the names"):
         written(row | {"#order": "a"}, {"record": "r"})
+
+
+CLINICAL = (
+    b'<ClinicalDocument xmlns:sdtc="urn:hl7-org:sdtc" xmlns="urn:hl7-org:v3">'
+    b'<id root="1"/><id root="2"/><raceCode code="A"/><sdtc:raceCode code="B"/><section>'
+    b'<code code="10160-0"/><text>Take <content ID="m1"><b>two</b> <b>pills</b></content><br/>'
+    b"daily &amp; <content>with <sup>1</sup> meal</content>.</text></section></ClinicalDocument>"
+)
+CDA = {"record": "ClinicalDocument", "namespaces": {"sdtc": "urn:hl7-org:sdtc"}}
+
+
+def test_mixed_content_has_its_text_and_its_children_and_is_written_unchanged() -> None:
+    assert detect_layout(CLINICAL) == CDA
+    (document,) = values(CLINICAL, CDA)
+    assert document["section"]["code"] == {"_code": "10160-0"}
+    text = document["section"]["text"]
+    assert text["_"] == "Take two pillsdaily & with 1 meal."
+    assert (text["content"][0]["_ID"], text["content"][1]["_"]) == ("m1", "with 1 meal")
+    layout = {**CDA, "namespace": "urn:hl7-org:v3", "order": {"text": ["br", "content"]}}
+    assert written(document, layout).splitlines()[1] == CLINICAL
+
+
+def test_a_clash_of_names_shows_the_line_to_add() -> None:
+    ((_, reason),) = read_outcomes(CLINICAL, {"record": "ClinicalDocument"})
+    assert '`namespaces: {sdtc: "urn:hl7-org:sdtc"}`' in reason
+
+
+def test_changed_mixed_content_is_written_unless_its_text_contradicts_its_parts() -> None:
+    layout = {"record": "p"}
+    (line,) = values(b"<p>Dear <b>Ann</b>!</p>", layout)
+    with pytest.raises(StepError, match="p: `_` differs from the text"):
+        written(line | {"_": "hidden"}, layout)
+    del line["_"]
+    assert b"<p>Dear <b>Bob</b>!</p>" in written(line | {"b": "Bob"}, layout)
+    assert b"<p>Dear !</p>" in written(line | {"b": None}, layout)
+
+
+@pytest.mark.parametrize("in_blocks", [False, True])
+def test_mixed_records_among_flat_ones_keep_their_text(in_blocks: bool) -> None:
+    shapes = ["<order><a>1</a></order>", "<order>x<a>1</a></order>", "<order><a>1</a>y</order>"]
+    chosen = random.Random(1).choices(shapes, [2_000, 1, 1], k=9_000)
+    content = f"<orders>{''.join(shapes + chosen)}</orders>".encode()
+    rows = []
+    for one in records([content], in_blocks=in_blocks):
+        rows += one.value.values() if isinstance(one, RecordBlock) else [one.value]
+    assert written(rows).splitlines()[1] == content
 
 
 def test_namespaces_are_written_as_declared() -> None:
