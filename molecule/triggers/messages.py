@@ -41,6 +41,7 @@ from molecule.formats.codecs.codec import Decode
 from molecule.formats.codecs.errors import Misfit, Undecodable
 from molecule.formats.compression.decompression import decompress
 from molecule.formats.compression.zip_archives import MEMBERS, members_pattern
+from molecule.formats.http.declared_charsets import as_declared
 from molecule.formats.layouts import read_layout
 from molecule.formats.reading import parse_json, read_all
 from molecule.formats.schema_field import SCHEMA, schema_of
@@ -50,18 +51,23 @@ from molecule.model.encoding.trace_context import HEADER
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import DocumentId
 from molecule.triggers import batching
+from molecule.triggers.message_encodings import Encoding, declared_encoding
 from molecule.triggers.receipts import Receipt, Receipts, digest_of
 
 FIELDS: Final = {
     "per": PER_MESSAGE,
     "format": Field.choice("Format of the message body.", records.FORMATS, default="json"),
     "charset": Field.choice(
-        "Character encoding of the message body. Ignored for JSON.",
+        "Character encoding of the message body. If omitted, a charset that the message declares "
+        "applies. Ignored for JSON.",
         records.CHARSETS,
         default="utf-8",
     ),
     "compression": Field.choice(
-        "Compression of the message body.", records.COMPRESSIONS, default="none"
+        "Compression of the message body. With `none`, the `content_encoding` of an AMQP message "
+        "applies, unless the format is `bytes`.",
+        records.COMPRESSIONS,
+        default="none",
     ),
     "members": MEMBERS,
     "layout": Field.layout(),
@@ -163,6 +169,7 @@ class Intake:
         self.is_batched = "per" in config and config.text("per") == "batch"
         self._fetch_size = 0
         self._compression = config.text("compression")
+        self._has_charset = not config.is_omitted("charset")
         self._dedup = config.optional_expression("dedup")
         format_, layout, schema = (
             config.text("format"),
@@ -313,9 +320,19 @@ class Intake:
             # The general reader handles other charsets, and describes errors.
             with suppress(ValueError):
                 return [self._document(message, 0, parse_json(message.content))]
+        # A process that takes bytes gets those that were sent, so it can pass them on.
+        is_raw = message.decoded_as or self._declared.format == "bytes"
+        encoding = Encoding() if is_raw else declared_encoding(message.facts)
+        parsed = self._parse(message, encoding)
+        if isinstance(parsed, str) and encoding.unknown:
+            return f"the content_encoding {encoding.unknown} is not supported; {parsed}"
+        return parsed
+
+    def _parse(self, message: Message, encoding: Encoding) -> list[Document] | str:
         documents: list[Document] = []
         try:
             compression = "none" if message.decoded_as else self._compression
+            compression = encoding.compression if compression == "none" else compression
             plain = _decompress(message.content[message.prefix_bytes :], compression)
             if decode := self._value_decoder(message, plain):
                 value, types = decode(plain)
@@ -330,6 +347,8 @@ class Intake:
             if compression == "zip":
                 # The total size is within the limit. Each member is read as a file of its own.
                 plain, declared = message.content, replace(declared, compression="zip")
+            if encoding.charset and not self._has_charset:
+                plain, declared = as_declared(plain, encoding.charset, declared)
             for record in read_all((plain,), declared):
                 if isinstance(record, records.BadRecord):
                     return f"{record.location}: {record.reason}"

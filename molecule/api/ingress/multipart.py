@@ -26,7 +26,8 @@ _PLAIN_ENCODINGS: Final = frozenset({"binary", "8bit", "7bit"})
 def parse_parts(body: bytes, boundary: str) -> Iterator[tuple[str, Any]]:
     """Yield the name and value of each part. Raises `InvalidInput`.
 
-    A field's value is a string. A file's value has `name`, `media_type` and `content`.
+    A field's value is a string. A file's value has `name`, `media_type`, `content` and any
+    declared `charset`.
     """
     delimiter = b"--" + boundary.encode("latin-1")
     start = body.find(delimiter)
@@ -77,9 +78,11 @@ def _parse_part(part: bytes, newline: bytes, number: int) -> tuple[str, Any]:
         media_type = headers.get_content_type() if "content-type" in headers else ""
         # A sender's folders must not end up in a path that a process builds from the name.
         base_name = (file_name or "").replace("\\", "/").rpartition("/")[2]
+        declared = headers.get_content_charset()
         return name, {
             "name": base_name,
             "media_type": media_type or "application/octet-stream",
+            **({"charset": declared} if declared else {}),
             "content": content,
         }
     charset = headers.get_content_charset("utf-8")

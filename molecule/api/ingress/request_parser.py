@@ -22,6 +22,8 @@ from molecule.api.ingress import multipart, token_mask
 from molecule.api.middleware.session_cookie import CSRF_HEADER, without_api_cookies
 from molecule.component.hmac_signatures import METHOD, PATH
 from molecule.component.triggering import TRIGGER_PROPERTY
+from molecule.formats.http import content_types
+from molecule.formats.http.declared_charsets import codec_name, with_declaration
 from molecule.formats.text_input import marked_charset
 from molecule.model.codec import payload
 from molecule.model.document import Document
@@ -53,6 +55,8 @@ class ContentType:
     media_type: str
     charset: str
     boundary: str = ""
+    label: str = ""
+    """The charset as the header names it, or "" if it names none."""
 
 
 def path_segments(request: RawRequest, prefix: str) -> list[str]:
@@ -116,7 +120,7 @@ def parse_content_type(request: RawRequest, *, body_mode: str = "") -> ContentTy
     charset = _CHARSETS.get(names[0] if names else "utf-8")
     if len(names) > 1 or charset is None or (charset != "utf-8" and is_json(head)):
         raise UnsupportedMediaType("the charset is not supported; send UTF-8")
-    return ContentType(head, charset)
+    return ContentType(head, charset, label=names[0] if names else "")
 
 
 def _pairs(parameters: Sequence[str]) -> list[tuple[str, str, str]]:
@@ -143,9 +147,15 @@ def decode_body(body: bytes, content_type: ContentType) -> Any:
         return _parse_fields(_decode_text(body, content_type.charset))
     if content_type.media_type == _MULTIPART_FORM:
         return _group_fields(multipart.parse_parts(body, content_type.boundary)) if body else None
-    if content_type.media_type.startswith("text/"):
-        return _decode_text(body, marked_charset(body) or content_type.charset)
-    return body
+    declared = content_types.ContentType(content_type.media_type, content_type.label)
+    if not content_type.media_type.startswith("text/"):
+        return with_declaration(body, declared)
+    charset = content_type.charset
+    own = codec_name(content_types.xml_charset(body)) if declared.is_xml else ""
+    # A declaration that is legible as ASCII cannot be UTF-16, whatever it claims.
+    if own and not declared.charset and not own.startswith("utf"):
+        charset = own
+    return _decode_text(body, marked_charset(body) or charset)
 
 
 def parse_query(request: RawRequest) -> dict[str, Any]:
@@ -196,11 +206,13 @@ def submission_input(
 
 def _decode_text(body: bytes, charset: str) -> str:
     try:
-        return body.decode(charset)
-    except UnicodeDecodeError:
+        text = body.decode(charset)
+        text.encode()  # Some codecs yield lone surrogates, which a document cannot hold.
+    except UnicodeError:
         raise InvalidInput(
             f"the body is not valid {charset}; declare its charset in the content-type"
         ) from None
+    return text
 
 
 def _parse_fields(text: str) -> dict[str, Any]:

@@ -40,6 +40,7 @@ _QUEUE_ARGUMENTS: Final[dict[str, Any]] = {
 }
 _PROPERTIES: Final = (
     "content_type",
+    "content_encoding",
     "type",
     "correlation_id",
     "reply_to",

@@ -35,6 +35,8 @@ _BOUNDARY_DIGEST: Final = re.compile(rb'\r\nContent-Type: multipart/\w+;\s+bound
 """Captures the digest that all the boundaries of a composed email share."""
 _PARTS_MAX: Final = 1_000
 """The maximum number of MIME parts in a parsed email. Even a small email can contain very many."""
+_FORWARDS_MAX: Final = 10
+"""Each level of forwarding holds another copy of the files inside it."""
 _CONTROL_CATEGORIES: Final = frozenset({"Cc", "Cs", "Zl", "Zp"})
 """The Unicode categories of controls, surrogates, and line and paragraph separators."""
 _LIST_ITEM: Final = re.compile(r'(?:"(?:\\.|[^"\\])*"|\([^()]*\)|[^,;])+')
@@ -109,6 +111,7 @@ class Attachment:
     name: str
     content: bytes
     media_type: str = "application/octet-stream"
+    charset: str = ""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -196,13 +199,19 @@ def compose(outgoing: OutgoingMail) -> bytes:
         mail.set_content(outgoing.html, subtype="html")
     for attachment in outgoing.attachments:
         kind, _, subtype = attachment.media_type.partition("/")
-        if not (kind and subtype) or not is_one_line(attachment.name + attachment.media_type):
+        if not (kind and subtype) or not is_one_line(
+            attachment.name + attachment.media_type + attachment.charset
+        ):
             description = f"{attachment.name!r} of type {attachment.media_type!r}"
             raise data_error(
                 f"attachments: invalid name or media type: {description}", field="attachments"
             )
         mail.add_attachment(
-            attachment.content, maintype=kind, subtype=subtype, filename=attachment.name
+            attachment.content,
+            maintype=kind,
+            subtype=subtype,
+            filename=attachment.name,
+            params={"charset": attachment.charset} if attachment.charset else None,
         )
     _set_boundaries(mail, outgoing)
     _check_headers(mail)
@@ -243,7 +252,8 @@ def _set_boundaries(mail: EmailMessage, outgoing: OutgoingMail) -> None:
 def parse(content: bytes) -> dict[str, Any]:
     """Parse an email into a document value. Raises `UnreadableMail`.
 
-    `text` and `html` are null if absent. Each attachment has `name`, `media_type` and `content`.
+    `text` and `html` are null if absent. Each attachment has `name`, `media_type`, `content` and
+    any declared `charset`.
     """
     try:
         mail = BytesParser(policy=_PARSE_POLICY).parsebytes(content)
@@ -330,27 +340,37 @@ def _is_decodable(part: MIMEPart) -> bool:
 
 
 def _attachments(mail: EmailMessage) -> Iterable[dict[str, Any]]:
-    """Yield the attached files and emails, and any body that its charset cannot decode."""
+    """Yield the attached files and emails, and any body that its charset cannot decode.
+
+    The attachments of a forwarded email follow it. Those of a bounced one are left out, because
+    they are the recipient's own files.
+    """
     bodies = [mail.get_body((kind,)) for kind in ("plain", "html")]
-    queue: list[EmailMessage] = [mail]
+    queue: list[tuple[Any, int, bool]] = [(mail, 0, False)]
     count = 0
     while queue:
-        part = queue.pop(0)
+        part, depth, is_bounced = queue.pop(0)
         count += 1
         if count > _PARTS_MAX:
             raise ValueError(f"more than {_PARTS_MAX} MIME parts")
-        if any(part is body for body in bodies) and _is_decodable(part):
+        if any(part is body for body in bodies) and (depth or _is_decodable(part)):
             continue
         media_type = part.get_content_type()
         if media_type == "message/rfc822":
-            # The payload is a message.
-            content: Any = part.get_payload(0).as_bytes()  # type: ignore[union-attr]
+            inner = part.get_payload(0)
+            content = inner.as_bytes()
+            if depth == _FORWARDS_MAX:
+                raise ValueError(f"emails are nested more than {_FORWARDS_MAX} levels deep")
+            if not is_bounced:
+                bodies += [inner.get_body((kind,)) for kind in ("plain", "html")]
+                queue.insert(0, (inner, depth + 1, False))
         elif part.is_multipart():
-            # Parts share the policy.
-            queue = [*part.iter_parts(), *queue]  # type: ignore[list-item]
+            is_bounced |= media_type == "multipart/report"
+            queue[:0] = [(one, depth, is_bounced) for one in part.iter_parts()]
             continue
         else:
             content = part.get_payload(decode=True) or b""
-        name = part.get_filename() or ""
+        name, charset = part.get_filename() or "", part.get_content_charset()
         if name or content:
-            yield {"name": name, "media_type": media_type, "content": content}
+            declared = {"charset": charset} if charset else {}
+            yield {"name": name, "media_type": media_type, **declared, "content": content}

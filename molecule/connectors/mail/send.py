@@ -210,10 +210,11 @@ def _collect_attachments(entries: Any, document: sdk.Document) -> list[Attachmen
 
 
 def _to_attachment(entry: dict[str, Any], content: Any) -> Attachment:
+    charset = str(entry.get("charset") or "") if isinstance(content, bytes) else ""
     if isinstance(content, str):
         content = sdk.with_xml_encoding(content).encode("utf-8", "replace")
     if not isinstance(content, bytes):
         problem = f"{entry.get('from') or entry.get('name')}: must be a string or bytes"
         raise sdk.data_error(f"attachments: {problem}", field="attachments")
     media_type = str(entry.get("media_type") or "application/octet-stream")
-    return Attachment(str(entry.get("name") or "attachment"), content, media_type)
+    return Attachment(str(entry.get("name") or "attachment"), content, media_type, charset)

@@ -1,4 +1,4 @@
-"""Decompress gzip, bzip2 and zip in bounded chunks, whatever the compression ratio.
+"""Decompress gzip, zlib, bzip2 and zip in bounded chunks, whatever the compression ratio.
 
 Corrupt or truncated input raises `UnreadableInput`, even if that is only detected at the end.
 """
@@ -69,6 +69,22 @@ def decompress_gzip(chunks: Iterable[bytes]) -> Iterator[bytes]:
         yield rest
 
 
+def _decompress_zlib(chunks: Iterable[bytes]) -> Iterator[bytes]:
+    """Decompress exactly one zlib stream."""
+    inflate = zlib.decompressobj()
+    try:
+        for chunk in chunks:
+            yield inflate.decompress(chunk, _OUT_BYTES)
+            while inflate.unconsumed_tail and not inflate.eof:
+                yield inflate.decompress(inflate.unconsumed_tail, _OUT_BYTES)
+            if inflate.unused_data:
+                break
+    except zlib.error as error:
+        raise UnreadableInput(f"invalid zlib data: {error}") from None
+    if not inflate.eof or inflate.unused_data:
+        raise UnreadableInput("the input is not exactly one complete stream")
+
+
 def _decompress_bzip2(chunks: Iterable[bytes]) -> Iterator[bytes]:
     """Decompress one or more concatenated bzip2 streams."""
     inflate = bz2.BZ2Decompressor()
@@ -104,6 +120,7 @@ def _decompress_zip(chunks: Iterable[bytes]) -> Iterator[bytes]:
 
 _DECOMPRESSORS: Final[Mapping[str, Callable[[Iterable[bytes]], Iterator[bytes]]]] = {
     "gzip": decompress_gzip,
+    "zlib": _decompress_zlib,
     "bzip2": _decompress_bzip2,
     "zip": _decompress_zip,
 }

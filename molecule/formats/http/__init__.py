@@ -1,1 +1,1 @@
-"""Content types, and the encoding of the bodies of HTTP requests and responses."""
+"""Content types and declared charsets, and the encoding of HTTP bodies."""

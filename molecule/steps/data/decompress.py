@@ -208,18 +208,7 @@ def _decompress(chunks: Iterable[bytes], form: str) -> Iterator[bytes]:
         for chunk in chunks
         for at in range(0, len(chunk), _PIECE_BYTES)
     )
-    if form != "zlib":
-        yield from decompress(pieces, "bzip2" if form == "bz2" else form)
-        return
-    decompressor = zlib.decompressobj()
-    for piece in pieces:
-        yield decompressor.decompress(piece, _OUTPUT_BYTES)
-        while decompressor.unconsumed_tail and not decompressor.eof:
-            yield decompressor.decompress(decompressor.unconsumed_tail, _OUTPUT_BYTES)
-        if decompressor.unused_data:
-            break
-    if not decompressor.eof or decompressor.unused_data:
-        raise ValueError("the input is not exactly one complete stream")
+    yield from decompress(pieces, "bzip2" if form == "bz2" else form)
 
 
 def _name(item: zipfile.ZipInfo) -> str:

@@ -18,6 +18,7 @@ from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import NOTHING, data_error
 from molecule.formats import records
 from molecule.formats.compression.zip_archives import MEMBERS, members_pattern
+from molecule.formats.http.declared_charsets import as_declared
 from molecule.formats.layouts import read_layout
 from molecule.formats.reading import failed_record, read_all, record_facts
 from molecule.formats.schema_field import SCHEMA, record_schema, schema_of
@@ -82,7 +83,10 @@ _Part = tuple[Any, FieldTypes]
                 required=False,
             ),
             "charset": Field.choice(
-                "Character encoding of a bytes document.", records.CHARSETS, default="utf-8"
+                "Character encoding of a bytes document. If omitted, the charset that an "
+                "attachment or an upload declares applies.",
+                records.CHARSETS,
+                default="utf-8",
             ),
             "compression": Field.choice(
                 "Compression of a bytes document.", records.COMPRESSIONS, default="none"
@@ -136,6 +140,7 @@ class Split(CoreCapabilities, standard=True):
         self.split_list = SplitList(self._path) if self._path else None
         self._format = config.optional_text("format")
         self._charset = config.text("charset")
+        self._has_charset = not config.is_omitted("charset")
         self._compression = config.text("compression")
         self._members = members_pattern(config)
         self._schema = schema_of(config)
@@ -217,11 +222,11 @@ class Split(CoreCapabilities, standard=True):
         return items if self._schema is None else _conformed(items, self.record_schema, context)
 
     def _records(self, document: Document, context: StepContext) -> Iterator[_Part | FailedRecord]:
-        for name, content in select_contents(document, self._from, self._files):
-            yield from self._parse(name, content, context)
+        for name, content, charset in select_contents(document, self._from, self._files):
+            yield from self._parse(name, content, charset, context)
 
     def _parse(
-        self, name: str, content: str | bytes, context: StepContext
+        self, name: str, content: str | bytes, charset: str, context: StepContext
     ) -> Iterator[_Part | FailedRecord]:
         options = self._options()
         if isinstance(content, str):
@@ -230,6 +235,8 @@ class Split(CoreCapabilities, standard=True):
         if is_lines:
             options = replace(options, format="text")
         try:
+            if charset and not (self._has_charset or options.is_text):
+                content, options = as_declared(content, charset, options)
             for record in read_all([content], options):
                 if isinstance(record, records.BadRecord):
                     bad = failed_record(record, 0, name, options)

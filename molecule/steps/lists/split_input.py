@@ -2,19 +2,26 @@
 
 import base64
 from fnmatch import fnmatchcase
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from molecule.expression.expression import data_error
 from molecule.model.document import Document, Stored
 from molecule.steps.data.content import input_value
 
 _NAMES_SHOWN: Final = 10
+_EMAIL: Final = "message/rfc822"
 
 
-def select_contents(
-    document: Document, path: tuple[str, ...], pattern: str | None
-) -> list[tuple[str, str | bytes]]:
-    """Return the file name, or "" if there is none, and the content of each input at `path`.
+class Input(NamedTuple):
+    """Content to parse. The name and the charset are "" unless its file has them."""
+
+    name: str
+    content: str | bytes
+    charset: str = ""
+
+
+def select_contents(document: Document, path: tuple[str, ...], pattern: str | None) -> list[Input]:
+    """Return each input at `path`.
 
     Raises `StepError` (data) if there is no input, or no file whose name matches `pattern`.
     """
@@ -25,7 +32,7 @@ def select_contents(
     if path[-1:] == ("content",) and _is_file(parent := input_value(document, path[:-1])):
         value = parent
     if isinstance(value, str | bytes):
-        return [("", value)]
+        return [Input("", value)]
     files = value if isinstance(value, list) else [value]
     if not all(map(_is_file, files)):
         if path:
@@ -35,12 +42,17 @@ def select_contents(
     selected = [
         file for file in files if fnmatchcase(file["name"].lower(), (pattern or "*").lower())
     ]
+    if pattern is None:
+        # The files of a forwarded email follow it in the list.
+        selected = [file for file in selected if file.get("media_type") != _EMAIL] or selected
     if not selected:
         names = ", ".join(file["name"] for file in files[:_NAMES_SHOWN]) or "none"
         raise data_error(
             f"files: no file matches {pattern or '*'}; the files are: {names}", field="files"
         )
-    return [(file["name"], _content(file)) for file in selected]
+    return [
+        Input(file["name"], _content(file), str(file.get("charset") or "")) for file in selected
+    ]
 
 
 def _is_file(value: Any) -> bool:

@@ -1,7 +1,6 @@
 """Parse a response body as its content type and charset say."""
 
 import asyncio
-import codecs
 from collections.abc import Mapping
 from typing import Any, Final
 
@@ -9,10 +8,10 @@ from molecule.connector_base.http.responses import web_pages
 from molecule.expression.expression import data_error
 from molecule.formats.bodies import decode_body, format_of
 from molecule.formats.http.content_types import ContentType
+from molecule.formats.http.declared_charsets import with_declaration
 from molecule.formats.reading import parse_json
 from molecule.formats.records import UnreadableInput
 from molecule.formats.schemas.json_schema import Schema
-from molecule.formats.text_input import marked_charset
 from molecule.model import error_text
 from molecule.model.types.field_types import FieldTypes
 
@@ -33,7 +32,7 @@ def parse_body(
         return _parse_json(content, declared, strict=strict)
     if format_ == "text" or (format_ == "auto" and declared.media_type.startswith("text/")):
         return decode_text(content, declared, strict=strict)
-    return _with_declaration(content, declared) if format_ == "auto" else content
+    return with_declaration(content, declared) if format_ == "auto" else content
 
 
 async def parse_body_async(
@@ -93,16 +92,3 @@ def _parse_json(content: bytes, declared: ContentType, *, strict: bool) -> Any:
                 f"the response is declared as JSON but cannot be parsed: {error}"
             ) from None
         return text
-
-
-def _with_declaration(content: bytes, declared: ContentType) -> bytes:
-    """Add an XML declaration if only the header names the charset, which bytes would lose."""
-    if not declared.is_xml or not content.startswith(b"<") or marked_charset(content):
-        return content
-    try:
-        charset = codecs.lookup(declared.charset or "utf-8").name
-    except LookupError:
-        return content
-    if charset.startswith(("utf-", "ascii")) or content.startswith(b"<?xml"):
-        return content
-    return f'<?xml version="1.0" encoding="{declared.charset}"?>'.encode() + content
