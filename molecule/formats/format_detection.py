@@ -31,6 +31,7 @@ _FORMAT_BY_SUFFIX: Final[Mapping[str, str]] = {
     ".x12": "x12",
     ".edifact": "edifact",
     ".hl7": "hl7",
+    ".mt940": "mt940",
 }
 _FORMAT_BY_CONTENT: Final[Mapping[str, re.Pattern[bytes]]] = {
     "parquet": re.compile(rb"PAR1"),
@@ -52,6 +53,11 @@ _TYPICAL_LINE: Final[Mapping[str, re.Pattern[bytes]]] = {
 _CERTAIN_START: Final = re.compile(
     rb"\s*(?:<[?!]|<(?s:.*)(?:</|/>)|[{\[][-+.\deE\s,\[]*(?:\"|\{|true|false|null|[\r\n]))"
 )
+_MT940: Final = re.compile(
+    rb"\A(?:[^\r\n\"<]*+[\r\n]++){0,10}?(?:\x01|[^\r\n\"<]*\{4:)?:20:[^\r\n]*[\r\n]+:2[15]:"
+)
+"""Banks put a few lines of their own, or a SWIFT header, before the first field."""
+_MT940_BYTES: Final = 2_048
 _SAMPLE_LINES: Final = 100
 _TITLE_LINES_MAX: Final = 3
 _WORKBOOK_MEMBER: Final = re.compile(rb"\[Content_Types\]\.xml|xl/(?:workbook|worksheets|_rels)")
@@ -89,6 +95,8 @@ def detect_format(name: str, beginning: bytes) -> str:
 def _format_of_sample(text: bytes) -> str:
     """Return the format of most of the sample, whose first lines may be a title."""
     lines = [line.strip() for line in text.splitlines()[:_SAMPLE_LINES] if line.strip()]
+    if _MT940.search(text[:_MT940_BYTES]):
+        return "mt940"
     by_start = _format_by_start(text)
     if by_start in _TYPICAL_LINE and not _CERTAIN_START.match(text):
         is_table = _is_delimited(lines[1:]) and not _are_typical(lines[1:], by_start, "json_lines")

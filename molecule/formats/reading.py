@@ -193,6 +193,10 @@ def _read_lines(
 ) -> Iterator[ReadResult]:
     if options.format == "json_lines":
         return _json_lines(resumed or from_start, options)
+    if options.format == "mt940":
+        from molecule.formats.banking.mt940_statements import mt940_records
+
+        return mt940_records(from_start, options)
     if options.format == LINES:
         return _text_lines(resumed or from_start, options)
     if isinstance(options.layout, FixedLayout):

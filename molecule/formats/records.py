@@ -14,6 +14,8 @@ FORMATS: Final = (
     "csv", "fixed_width", "x12", "edifact", "hl7", "xml", "excel", "parquet", "json",
     "json_lines", "text", "bytes", "avro", "protobuf",
 )  # fmt: skip
+READ_ONLY_FORMATS: Final = ("mt940",)
+READ_FORMATS: Final = (*FORMATS, *READ_ONLY_FORMATS)
 MEDIA_TYPES: Final[Mapping[str, str]] = {
     "csv": "text/csv",
     "fixed_width": "text/plain",

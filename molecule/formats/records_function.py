@@ -14,7 +14,7 @@ from molecule.expression.custom_function import (
 from molecule.formats.schemas.json_schema import Schema
 from molecule.model.errors import InvalidConfig
 
-_FORMATS: Final = ("csv", "fixed_width", "xml", "x12", "edifact", "hl7", "json_lines")
+_FORMATS: Final = ("csv", "fixed_width", "xml", "x12", "edifact", "hl7", "mt940", "json_lines")
 _SCHEMA_NAME: Final = "the name of a schema, in quotes"
 _EXPECTED: Final = f"one of {', '.join(_FORMATS)}"
 

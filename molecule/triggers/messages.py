@@ -56,7 +56,9 @@ from molecule.triggers.receipts import Receipt, Receipts, digest_of
 
 FIELDS: Final = {
     "per": PER_MESSAGE,
-    "format": Field.choice("Format of the message body.", records.FORMATS, default="json"),
+    "format": Field.choice(
+        "Format of the message body.", records.READ_FORMATS, default="json"
+    ).added_in("0.9.0", values=records.READ_ONLY_FORMATS),
     "charset": Field.choice(
         "Character encoding of the message body. If omitted, a charset that the message declares "
         "applies. Ignored for JSON.",

@@ -10,16 +10,17 @@ import pytest
 from molecule.api.ingress import multipart, request_parser
 from molecule.connectors.mail import mime
 from molecule.model.errors import StepError
+from molecule.sdk.testing import make_trigger
 from molecule.triggers import messages
 from molecule.triggers.messages import Message
-from tests.components.builders import a_context, a_document, a_step, a_trigger
+from tests.components.builders import a_context, a_document, a_step
 
 CSV = "name\nMüller\n"
 ROWS = [{"name": "Müller"}]
 
 
 def received(content, fields="format: csv", **facts):
-    intake = a_trigger(f"{{type: amqp, connection: b, queue: q, {fields}}}")._intake
+    intake = make_trigger(f"{{type: amqp, connection: b, queue: q, {fields}}}")._intake
     (parsed,) = intake._documents([Message("1", content, facts)])
     return parsed if isinstance(parsed, str) else [one.value for one in parsed]
 

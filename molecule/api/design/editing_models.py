@@ -4,7 +4,7 @@ from typing import Annotated, Any, Literal
 
 from pydantic import AfterValidator, Field
 
-from molecule.formats.records import CHARSETS, COMPRESSIONS, FORMATS
+from molecule.formats.records import CHARSETS, COMPRESSIONS, READ_FORMATS
 from molecule.model.schemas.base_models import Body, Shape
 from molecule.model.schemas.design.live_results import FindingShape
 from molecule.model.schemas.versions import GuaranteeShape
@@ -122,7 +122,7 @@ class PreviewBody(FilesBody):
 
     name: str = Field(min_length=1, max_length=256, description="The name suggests the format.")
     base64: str = Field(description="The file's content.")
-    format: Annotated[str, _one_of(FORMATS)] | None = None
+    format: Annotated[str, _one_of(READ_FORMATS)] | None = None
     charset: Annotated[str, _one_of(CHARSETS)] | None = None
     compression: Annotated[str, _one_of(COMPRESSIONS)] | None = None
     layout: dict[str, Any] | None = None

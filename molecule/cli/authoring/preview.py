@@ -16,7 +16,7 @@ from molecule.formats.preview import Preview, Settings, Source, read_values
 from molecule.formats.records import (
     CHARSETS,
     COMPRESSIONS,
-    FORMATS,
+    READ_FORMATS,
     UnreadableInput,
 )
 from molecule.formats.schemas.json_schema import Schema
@@ -35,7 +35,7 @@ def preview(
     *,
     format_: Annotated[
         str | None,
-        Parameter(name="--format", help=f"One of {', '.join(FORMATS)}. Default: detected."),
+        Parameter(name="--format", help=f"One of {', '.join(READ_FORMATS)}. Default: detected."),
     ] = None,
     layout: Annotated[
         str | None, Parameter(help='Layout settings as JSON, such as \'{"delimiter": ";"}\'.')
@@ -59,7 +59,7 @@ def preview(
     form: output.OutputOption = "table",
 ) -> None:
     """Show the records that a process would read from a file. No cluster is needed."""
-    _check_choice("--format", format_, FORMATS)
+    _check_choice("--format", format_, READ_FORMATS)
     _check_choice("--charset", charset, CHARSETS)
     _check_choice("--compression", compression, COMPRESSIONS)
     with tempfile.TemporaryFile("w+", encoding="utf-8") as spool:

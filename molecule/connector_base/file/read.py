@@ -36,8 +36,9 @@ from molecule.formats.reading import failed_record, read_all, record_facts
 from molecule.formats.records import (
     CHARSETS,
     COMPRESSIONS,
-    FORMATS,
     JSON_ITEMS_FIX,
+    READ_FORMATS,
+    READ_ONLY_FORMATS,
     SINGLE_RECORD_FORMATS,
     BadRecord,
     ReadOptions,
@@ -68,7 +69,9 @@ every checkpoint lists all of them.
 
 FIELDS: Final[Mapping[str, Field]] = {
     "path": Field.template("Path of the file, relative to the connection root."),
-    "format": Field.choice("Format of the file.", FORMATS, default="json"),
+    "format": Field.choice("Format of the file.", READ_FORMATS, default="json").added_in(
+        "0.9.0", values=READ_ONLY_FORMATS
+    ),
     "charset": Field.choice(
         "Character encoding of the file. Ignored for JSON.", CHARSETS, default="utf-8"
     ),

@@ -59,14 +59,18 @@ _SUPPORTED_ZIP_METHODS: Final = (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED)
     Spec(
         title="Decompress",
         icon="archive",
-        search_terms=("unzip", "gunzip", "extract"),
-        summary="Decompress gzip, zip, bz2 or zlib data.",
+        search_terms=("unzip", "gunzip", "extract", "pdf", "factur-x", "zugferd"),
+        summary="Decompress gzip, zip, bz2 or zlib data, or take the attachments out of a PDF.",
         fields={
-            "as": Field.choice("Compression format.", COMPRESSIONS, default="gzip"),
+            "as": Field.choice(
+                "Compression format. `pdf` reads the attachments of a PDF.",
+                (*COMPRESSIONS, "pdf"),
+                default="gzip",
+            ).added_in("0.9.0", values=("pdf",)),
             "members": MEMBERS,
             "with_names": Field.boolean(
-                "Output one document `{name, content}` for each file of a zip archive. Without "
-                "this, exactly one file must match `members`."
+                "Output one document `{name, content}` for each file of a zip archive or a PDF. "
+                "Without this, exactly one file must match `members`."
             ),
             "charset": Field.choice(
                 "Charset for turning the result into a string. By default, the output is bytes.",
@@ -84,7 +88,7 @@ _SUPPORTED_ZIP_METHODS: Final = (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED)
             "from": FROM,
         },
         errors=(
-            "`data`: the input is corrupt, encrypted, or truncated, or a zip has no "
+            "`data`: the input is corrupt, encrypted, or truncated, or a zip or PDF has no "
             "matching file, or several without `with_names`. "
             "`limit`: the decompressed data exceeds `bytes_max`."
         ),
@@ -109,10 +113,13 @@ class DataDecompress(CoreCapabilities, standard=True):
         self._charset = config.optional_text("charset")
         self._bytes_max = config.integer("bytes_max")
         self._from = config.texts("from")
-        self._members = members_pattern(config, "as")
+        is_pdf = self._as == "pdf"
+        self._members = (
+            config.optional_text("members") or "" if is_pdf else members_pattern(config, "as")
+        )
         self._with_names = config.boolean("with_names")
-        if self._with_names and self._as != "zip":
-            raise InvalidConfig("with_names: requires `as: zip`")
+        if self._with_names and self._as not in ("zip", "pdf"):
+            raise InvalidConfig("with_names: requires `as: zip` or `as: pdf`")
         if self._bytes_max > _IN_MEMORY_BYTES_MAX and (self._with_names or self._charset):
             raise InvalidConfig(
                 f"bytes_max: must be at most {_IN_MEMORY_BYTES_MAX} with `charset` or "
@@ -168,6 +175,18 @@ class DataDecompress(CoreCapabilities, standard=True):
         self, packed: Iterable[bytes], stack: ExitStack
     ) -> Iterator[tuple[str, Iterable[bytes]]]:
         """Yield the name and the decompressed chunks of each selected file."""
+        if self._as == "pdf":
+            from molecule.formats.compression.pdf_attachments import pdf_attachments
+
+            pdf = stack.enter_context(spooled(packed))
+            try:
+                for name, content in pdf_attachments(
+                    pdf, self._members, only_one=not self._with_names
+                ):
+                    yield name, (content,)
+            except UnreadableInput as error:
+                raise data_error(f"as: {error}", field="as") from None
+            return
         if self._as != "zip":
             yield "", _decompress(packed, self._as)
             return

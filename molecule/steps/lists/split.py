@@ -68,9 +68,9 @@ _Part = tuple[Any, FieldTypes]
             "format": Field.choice(
                 "Format of the records in a string or bytes document. `lines` outputs "
                 "one string per line.",
-                (*records.FORMATS, records.LINES),
+                (*records.READ_FORMATS, records.LINES),
                 required=False,
-            ),
+            ).added_in("0.9.0", values=records.READ_ONLY_FORMATS),
             "from": Field.texts(
                 "Document field to parse with `format`, or a list of names for a nested field. It "
                 "holds a string, bytes, an uploaded file or an email's attachments. Default: the "

@@ -47,6 +47,7 @@ const FORMATS = new Map([
   ["x12", ["X12"]],
   ["edifact", ["EDIFACT"]],
   ["hl7", ["HL7"]],
+  ["mt940", ["MT940"]],
 ]);
 
 export function formatLabel(format: string): string {

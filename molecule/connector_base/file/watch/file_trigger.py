@@ -121,7 +121,9 @@ _INCOMPLETE_RECORD: Final = (
 
 FIELDS: Final[Mapping[str, Field]] = {
     "pattern": Field.text("File name pattern without folders, such as `flights-*.csv.gz`."),
-    "format": Field.choice("Format of the files.", records.FORMATS, default="csv"),
+    "format": Field.choice("Format of the files.", records.READ_FORMATS, default="csv").added_in(
+        "0.9.0", values=records.READ_ONLY_FORMATS
+    ),
     "charset": Field.choice(
         "Character encoding of the files. Ignored for JSON.", records.CHARSETS, default="utf-8"
     ),

@@ -16,6 +16,7 @@ export const FORMAT_LABELS = {
   x12: "X12",
   edifact: "EDIFACT",
   hl7: "HL7",
+  mt940: "MT940",
   text: "Text",
   bytes: "Bytes, unchanged",
 };
@@ -158,7 +159,7 @@ const LAYOUTS: Record<string, FieldSchema> = {
 /** Return the schema of a format's `layout`: null if it has none, undefined if it needs YAML. */
 export function layoutSchema(format: unknown, isRead: boolean): FieldSchema | null | undefined {
   const name = String(format) as keyof typeof FORMAT_LABELS;
-  if (format == null || ["text", "bytes", "json_lines"].includes(name)) return null;
+  if (format == null || ["text", "bytes", "json_lines", "mt940"].includes(name)) return null;
   if (name === "json" && !isRead) return null;
   if (!Object.hasOwn(LAYOUTS, name)) return undefined;
   return { ...LAYOUTS[name], label: `${FORMAT_LABELS[name]} settings`, description: undefined };

@@ -1,0 +1,1 @@
+"""The statement formats of banks that are not XML."""
