@@ -424,6 +424,8 @@ class CallContext:
     """
     is_once: bool = field(default=False, kw_only=True)
     """True if the step's effect is `once`. A client must then resend nothing, not even a read."""
+    is_pure: bool = field(default=False, kw_only=True)
+    """True if the step's effect is `pure`, whichever method its request has."""
     is_known_not_done: bool = field(default=False, kw_only=True)
     """True if the request was in doubt, and an operator or `verify` found that it had no effect."""
     rejects_records: bool = field(default=False, kw_only=True)

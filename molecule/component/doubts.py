@@ -4,8 +4,7 @@ An operation names them through its capability `find_doubts`. The engine reports
 rest of the process does not handle.
 """
 
-from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass, field
+from collections.abc import Callable, Iterable
 from typing import NamedTuple
 
 from molecule.component.contract import Reply, Request
@@ -21,13 +20,6 @@ class Doubt(NamedTuple):
     """The fields of the result that show the sign. A process that reads one has handled it."""
     table: str = ""
     """The sign is harmless if a later step writes to this table, as a refill does."""
-
-
-@dataclass(frozen=True, slots=True)
-class HeadedReply(Reply):
-    """The reply for a response with a success status, whose headers may describe its body."""
-
-    headers: Mapping[str, str] = field(default_factory=dict, kw_only=True, repr=False)
 
 
 FindDoubts = Callable[[Request | None, Reply], Iterable[Doubt]]

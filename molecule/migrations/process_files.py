@@ -237,6 +237,7 @@ def _migrate_process(
     _keep_returned_files_newest(editor, root)
     _keep_shared_catches(editor, root)
     _keep_partial_replacements(editor, root, related)
+    _keep_accepted_responses(editor, root)
     _migrate_accepted_warnings(editor, root)
 
 
@@ -308,6 +309,19 @@ def _keep_partial_replacements(
     for part in removers.values():
         if not part.has("if_incomplete"):
             editor.set(part, ("if_incomplete",), "replace")
+
+
+def _keep_accepted_responses(editor: _Editor, root: YamlNode) -> None:
+    """State in each write what its process has accepted about the target's response."""
+    parts = [Part("", "", (), root, root), *_steps(root.items.get("steps"), ("steps",), root, "")]
+    for part in parts:
+        around = (one for one in parts if part.path[: len(one.path)] == one.path)
+        codes = {code for one in around for code in _accepted(one)}
+        if part.type == "http.request" and part.has("error_if"):
+            if "partial_refusal" in codes and not part.has("atomic"):
+                editor.set(part, ("atomic",), value=True)
+        elif part.type == "http.request" and "unchecked_response" in codes:
+            editor.set(part, ("error_if",), "false")
 
 
 def _migrate_accepted_warnings(editor: _Editor, root: YamlNode) -> None:

@@ -100,14 +100,12 @@ class WriteKind(StrEnum):
     """It may do any of these."""
 
 
-PARTIAL_CODES: Final = frozenset({"partly_applied", "partly_refused"})
-"""The error codes of requests that the target has carried out in part."""
-LIST_REFUSED: Final = "; the request was a list, and the response has no result for each item"
-ITEMS_REFUSED: Final = "; the request held a list, and the response has no result for each item"
-"""The ends of the errors of `error_if` by which a repair knows that some items may be accepted."""
+PARTLY_REFUSED: Final = "partly_refused"
+PARTIAL_CODES: Final = frozenset({"partly_applied", PARTLY_REFUSED})
+"""The error codes of requests that the target may have carried out in part."""
 
 
 def names_of_error(error_class: ErrorClass, code: str) -> set[str]:
     """Return the names by which a `catch` or a `retry` can select an error."""
-    broader = ["error_in_body"] if code == "partly_refused" else []
+    broader = ["error_in_body"] if code == PARTLY_REFUSED else []
     return {error_class.value, code, *broader}

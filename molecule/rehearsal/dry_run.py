@@ -117,7 +117,7 @@ class DryRunTargets(MockTargets):
         timeout_s = item.timeout_ms / 1_000
         deadline = asyncio.get_running_loop().time() + timeout_s
         check = self._services.lease.check
-        call = CallContext(item.effect_key, timeout_s, deadline, check, item.retry)
+        call = CallContext(item.effect_key, timeout_s, deadline, check, item.retry, is_pure=True)
         return await send_read(self._opened, item, call)
 
     def _unanswered(self, item: PerformRequest) -> Any:

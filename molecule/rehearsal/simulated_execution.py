@@ -439,7 +439,8 @@ class SimulatedExecution:
     async def _perform(self, item: PerformRequest) -> Event:
         self._reach_crash_point("before", item)
         self._reach_crash_point("during", item)
-        call = CallContext(item.effect_key, item.timeout_ms / 1_000, float("inf"), _allow_send)
+        timeout_s, is_pure = item.timeout_ms / 1_000, item.step.effect is Effect.PURE
+        call = CallContext(item.effect_key, timeout_s, float("inf"), _allow_send, is_pure=is_pure)
         observer: object = self._observer
         if item.block is not None and isinstance(observer, MemberObserver):
             item = replace(item, block=replace(item.block, observer=observer))

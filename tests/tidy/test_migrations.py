@@ -33,6 +33,7 @@ engine.checkpoints.positions
 engine.checkpoints.stream_codec
 model.codec.payload
 model.codec.shared_values
+node.actions.repair.cases
 node.design.draft_store
 node.documents.package_cache
 node.queries.deployed.source_files

@@ -15,6 +15,7 @@ from molecule.component.writes import SENDS, Writes
 from molecule.connector_base.file.read import PART_BYTES, group_into_parts, store_parts
 from molecule.connector_base.http.json_api import JsonApi, Response
 from molecule.connector_base.http.responses.body_errors import BodyCheck
+from molecule.connector_base.http.responses.common_errors import Forms
 from molecule.connector_base.http.responses.item_results import unconfirmed
 from molecule.connector_base.http.responses.response_bodies import parse_body
 from molecule.connector_base.support import record_batches
@@ -104,18 +105,22 @@ class Write(ApiStep):
                 return Reply((None,), f"{request.target}: already deleted")
             raise
         body = parse_body(response.content, response.headers, strict=False, format_="json")
-        await _check_body(client, request, response, body)
+        # A subclass with its own `perform` may examine the body.
+        is_unexamined = type(self).perform is Write.perform
+        forms = Forms.FLAGS if is_unexamined else Forms.NONE
+        await _check_body(client, request, response, body, forms)
         note = ": the response is larger than response_bytes_max" if response.is_too_large else ""
         reply = Reply((body,), f"{request.target} -> {response.status}{note}")
-        # A subclass with its own `perform` may examine the items.
-        if response.status == HTTPStatus.MULTI_STATUS and type(self).perform is Write.perform:
+        if response.status == HTTPStatus.MULTI_STATUS and is_unexamined:
             return unconfirmed(reply, request, "check the response")
         return reply
 
 
-async def _check_body(client: JsonApi, request: Request, response: Response, body: Any) -> None:
+async def _check_body(
+    client: JsonApi, request: Request, response: Response, body: Any, forms: Forms = Forms.NONE
+) -> None:
     raw = response.status, response.headers, response.content
-    await BodyCheck().check(client, request, raw, body)
+    await BodyCheck().check(client, request, raw, body, forms)
 
 
 class Download(ApiStep, Transfers):

@@ -4,7 +4,7 @@ The method, path, headers and body are fixed before sending, so that a retry is 
 """
 
 import asyncio
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from dataclasses import replace
 from functools import partial
 from typing import Any, Final
@@ -13,7 +13,6 @@ from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.data_flow import DataFlow, Extent, Records
-from molecule.component.doubts import Doubt, HeadedReply
 from molecule.component.mappings.empty_fields import for_update
 from molecule.component.purposes import Purpose
 from molecule.component.registry import operation
@@ -23,6 +22,7 @@ from molecule.connector_base.http.lists import first_pages
 from molecule.connector_base.http.lists.completeness import incomplete_list
 from molecule.connector_base.http.messages import REQUEST_HEAD_FIELDS, RequestHead
 from molecule.connector_base.http.responses import body_errors, item_results
+from molecule.connector_base.http.responses.common_errors import Forms
 from molecule.connector_base.http.responses.error_responses import client_status_error
 from molecule.connector_base.http.responses.response_bodies import (
     FORMATS,
@@ -31,7 +31,7 @@ from molecule.connector_base.http.responses.response_bodies import (
     parse_body_async,
 )
 from molecule.connectors.http import declared_writes
-from molecule.connectors.http.responses import doubts, throttled_items
+from molecule.connectors.http.responses import throttled_items
 from molecule.formats.fixed_scale import scaled_type
 from molecule.formats.http import body_encoding
 from molecule.formats.http.body_encoding import body_value
@@ -98,6 +98,7 @@ _EFFECTS: Final = {"PUT": Effect.IDEMPOTENT, "DELETE": Effect.IDEMPOTENT}
             ),
             "follow_redirects": Field.boolean("Follow HTTP redirects."),
             **body_errors.FIELDS,
+            "atomic": body_errors.ATOMIC,
             **item_results.FIELDS,
         },
         effect=None,
@@ -205,14 +206,6 @@ class HttpRequest(CoreCapabilities, standard=True):
             self.default_output = "replace"
             self.data_flow = DataFlow(Extent.WHOLE, Records.KEEPS, reads_document=True)
             self.writes = declared_writes.of_path(self._method, (), is_item=False)
-        else:
-            # A bound method would make a cycle, which keeps an evicted process in memory.
-            self.find_doubts = partial(
-                _find_doubts,
-                is_read=self._method in SAFE_METHODS,
-                is_full=self._is_full,
-                checks_errors=self._errors.detects and not self._errors.is_declared,
-            )
 
     def require_last_page(self) -> None:
         """Fail if the response's list continues, unless the process requests each page itself."""
@@ -281,7 +274,8 @@ class HttpRequest(CoreCapabilities, standard=True):
             # may fail the step.
             body = parse_body(content, headers, strict=False, format_=format_)
         if is_success:
-            await self._errors.check(client, request, (status, headers, content), body)
+            forms = self._forms(status, call)
+            await self._errors.check(client, request, (status, headers, content), body, forms)
         if is_success and self._needs_last_page:
             self._check_last_page(body, headers, request.target)
         types = NO_TYPES
@@ -291,7 +285,7 @@ class HttpRequest(CoreCapabilities, standard=True):
         result = self._result(status, headers, body)
         if not is_success:
             return Reply((result,), detail, may_quote_secrets=True)
-        reply = HeadedReply((result,), detail, types=types, headers=headers)
+        reply = Reply((result,), detail, types=types)
         if (
             status == _MULTI_STATUS
             and self.effect is not Effect.PURE
@@ -322,7 +316,10 @@ class HttpRequest(CoreCapabilities, standard=True):
         if not is_success and reply is not None and not has_refusals:
             raise client_status_error(client, request, status, headers, content)
         if self._errors.is_declared or not has_refusals:
-            await self._errors.check(client, request, (status, headers, content), body)
+            # The results that `item_error_if` has accepted outweigh a summary of them.
+            is_judged = reply is not None and (has_refusals or items.lists_all)
+            forms = Forms.NONE if is_judged else Forms.FLAGS
+            await self._errors.check(client, request, (status, headers, content), body, forms)
         if reply is None:
             raise body_errors.unchecked_error(request, status, problem)
         return replace(reply, may_quote_secrets=not is_success)
@@ -333,6 +330,11 @@ class HttpRequest(CoreCapabilities, standard=True):
                 f"the response is only one page ({sign}); read the list with `http.paginate`, "
                 "and set `more: false` there if one page is enough"
             )
+
+    def _forms(self, status: int, call: CallContext) -> Forms:
+        if status == _MULTI_STATUS and status in self._accepted:
+            return Forms.NONE
+        return Forms.OF_READ if call.is_pure or self.effect is Effect.PURE else Forms.OF_WRITE
 
     def _format_of(self, headers: Mapping[str, str]) -> str:
         """Return the response format. In a full response, XML is text that expressions can read."""
@@ -359,13 +361,3 @@ def _read_statuses(listed: Any) -> frozenset[int]:
     if not all(isinstance(status, int) and status in range(200, 600) for status in statuses):
         raise InvalidConfig("accept_status: must list HTTP statuses, such as [404, 409]")
     return frozenset(statuses)
-
-
-def _find_doubts(
-    request: Request | None, reply: Reply, *, is_read: bool, is_full: bool, checks_errors: bool
-) -> Iterable[Doubt]:
-    if request is None or not isinstance(reply, HeadedReply):
-        return ()
-    body = reply.values[0]["body"] if is_full else reply.values[0]
-    checks = checks_errors and "; warning: " not in reply.detail
-    return doubts.of_response(body, is_read=is_read, checks_errors=checks)

@@ -46,7 +46,7 @@ _HEAD_FIELDS: Final = {
         "Further request headers, as a map of names to strings.", default={}
     ).with_effect_key("Idempotency-Key"),
 }
-YIELDING_OPTIONS: Final = body_errors.FIELDS | item_results.FIELDS
+YIELDING_OPTIONS: Final = body_errors.FIELDS | item_results.FIELDS | {"atomic": body_errors.ATOMIC}
 """The options that give way to an operation's inputs with the same names."""
 OPTION_NAMES: Final = frozenset({*_REQUEST_OPTIONS, *_PAGE_OPTIONS, *_HEAD_FIELDS})
 

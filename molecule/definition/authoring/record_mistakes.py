@@ -75,18 +75,6 @@ def _of_approval(
 def _of_request(
     definition: ProcessDefinition, source: SourceProfile | None, step: StepNode
 ) -> _Mistakes:
-    if record_risks.may_be_partly_refused(definition, step):
-        yield (
-            WarningCode.PARTIAL_REFUSAL,
-            (
-                "`error_if` takes the whole request for refused, so if the API has accepted some "
-                "items of a list, a repair or a later run can send them again"
-            ),
-            (
-                "set `item_results` or `item_errors`, or accept this warning if the API refuses a "
-                "request only as a whole"
-            ),
-        )
     if wait := record_risks.wait_after_read(definition, source, step):
         yield (
             WarningCode.STALE_RECORD,

@@ -81,6 +81,9 @@ WARNING_CODES: Final = {
     ),
     "omitted_column": "delete the code, because a file now has a column for each mapped field",
     "partial_record": "delete the code, because a record is now set aside with its failed part",
+    "partial_refusal": (
+        "delete the code, and set `atomic: true` if the API refuses a request only as a whole"
+    ),
     "partial_replacement": (
         "delete the code, and set `if_incomplete: replace` on the write if a part of a list may "
         "replace its target"
@@ -88,6 +91,9 @@ WARNING_CODES: Final = {
     "returned_file": "delete the code, and set `if_same_name: newest` on the trigger",
     "shared_catch": "delete the code, and set `each: false` if the `try` must catch all or nothing",
     "shared_session": "delete the code, because runs that rely on a session now take turns",
+    "unchecked_response": (
+        'delete the code, and set `error_if: "false"` if a response with `ok: false` is no error'
+    ),
     "uncleared_field": (
         "delete the code, and set `partial: true` on the mapping if an update must leave a field "
         "alone whose key the input lacks"

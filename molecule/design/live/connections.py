@@ -17,7 +17,7 @@ from molecule.design.task_input import TaskInput
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import PerformRequest
-from molecule.model.effect import ErrorClass
+from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import InvalidInput, MoleculeError, StepError
 from molecule.worker.runtime import library_loader
 from molecule.worker.security import outbound_check
@@ -103,7 +103,10 @@ class DraftConnections:
         item = replace(item, timeout_ms=min(item.timeout_ms, TIME_S_MAX * 1_000 * 2 // 3))
         timeout_s = item.timeout_ms / 1_000
         deadline = asyncio.get_running_loop().time() + timeout_s
-        call = CallContext(item.effect_key, timeout_s, deadline, self._require_open, **options)
+        is_pure = step.effect is Effect.PURE
+        call = CallContext(
+            item.effect_key, timeout_s, deadline, self._require_open, is_pure=is_pure, **options
+        )
         client = wrap(step.client_from(clients))
         try:
             result = await component_calls.perform(item, client, call)

@@ -35,7 +35,7 @@ def on_reply(run: Run, frame: Effects, reply: Reply) -> None:
         output.is_default and output.mode is OutputMode.KEEP and reply.values
     ):
         discarded_fields.check(run, frame.node, documents[frame.next], reply)
-    if frame.node.capabilities.find_doubts is not None:
+    if frame.node.capabilities.find_doubts is not None or frame.node.is_over_http:
         given = documents[frame.next].value
         reply_inspection.inspect(run, frame.node, frame.request, reply, given)
     if discarded_results.MARK in reply.detail:

@@ -178,6 +178,7 @@ class SharedReads:
             self.services.lease.check,
             keep=self.keep,
             fetch=self.fetch,
+            is_pure=True,
             rejects_records=step.on_error not in (OnError.FAIL, OnError.CONTINUE),
             takes_long_lists=item.earlier is not None,
             list_builder=reading.builder if reading else None,

@@ -366,6 +366,7 @@ class RequestSender:
                 read_shared_group=self._internal_clients.read_shared_group,
                 rejects_records=item.step.on_error not in (OnError.FAIL, OnError.CONTINUE),
                 is_once=item.step.effect is Effect.ONCE,
+                is_pure=item.step.effect is Effect.PURE,
                 is_known_not_done=item.is_known_not_done,
                 takes_long_lists=item.earlier is not None,
                 list_builder=reading.builder if reading else None,

@@ -9,6 +9,7 @@ from molecule.model.errors import StepError
 from molecule.rehearsal.mock_targets import MockHttpClient
 from tests.components.builders import REGISTRY, a_call, a_context, a_document, a_step
 from tests.connectors.openapi import shop
+from tests.connectors.profiles import desk
 from tests.fakes.scripted_http import run
 
 QUERY, MUTATION = {"query": "# all\n{ a }"}, {"query": "mutation M($n: Int) { a b }"}
@@ -16,6 +17,8 @@ ERRORS = {"errors": [{"message": "No stock"}]}
 THROTTLED = {"errors": [{"message": "Wait", "extensions": {"code": "THROTTLED"}}]}
 CALL = {"jsonrpc": "2.0", "id": 1, "method": "book"}
 REFUSED = {"jsonrpc": "2.0", "id": 1, "error": {"code": 3, "message": "No stock"}}
+NOT_OK = {"ok": False, "error": "No stock"}
+LINES = {"order": {"lines": [1, 2]}}
 DECLARED = {"error_if": "ok = false", "retry_if": "why = 'busy'", "error_reason": "why"}
 
 
@@ -49,6 +52,23 @@ async def error_of(attempt):
         ([CALL, CALL], [REFUSED, REFUSED], {}, "json_rpc_error"),
         ([CALL, CALL], [{"id": 2, "result": 1}, REFUSED], {}, "partly_applied"),
         ({}, {"ok": False, "why": "No stock"}, DECLARED, "error_in_body"),
+        ({}, NOT_OK, {}, "error_in_body"),
+        ({}, NOT_OK, {"method": "GET"}, "error_in_body"),
+        ({}, NOT_OK, {"response_format": "text", "retry_if": "busy"}, "error_in_body"),
+        ({"id": 7}, {"id": 7, "Success": "false", "why": "No stock"}, {}, "error_in_body"),
+        ({}, {"status": "ERROR", "why": "No stock"}, {"method": "PUT"}, "error_in_body"),
+        ({}, {"code": 422, "message": "No stock"}, {}, "error_in_body"),
+        ({}, ERRORS, {}, "error_in_body"),
+        (LINES, NOT_OK, {"atomic": True}, "error_in_body"),
+        (LINES, NOT_OK, {}, "partly_refused"),
+        ([{"a": 1}] * 2, NOT_OK, {"headers": {"Content-Type": "text/csv"}}, "partly_refused"),
+        ([1, 2], {"results": [{"ok": True}, NOT_OK]}, {"atomic": True}, "partly_refused"),
+        ([1, 2], [{"id": 1, "status": 400, "why": "No stock"}, {"id": 2}], {}, "partly_refused"),
+        ({}, {"created": 1, "failed": 2, "why": "No stock"}, {}, "partly_refused"),
+        ({}, NOT_OK | {"data": {"id": 9}}, {}, "partly_refused"),
+        ({}, {"id": 9, "status": "failed", "why": "No stock"}, {}, "partly_refused"),
+        ({}, ERRORS | {"number": "R-1"}, {}, "partly_refused"),
+        ({}, {"code": 500, "message": "No stock"}, {}, "partly_refused"),
         ({}, "<fault>No stock</fault>", {"error_if": "$contains($, '<fault>')"}, "error_in_body"),
     ],
 )
@@ -62,16 +82,27 @@ async def test_a_refusal_is_permanent_and_has_the_reason(sent, body, fields, cod
 @pytest.mark.parametrize(
     ("sent", "body", "fields"),
     [
-        ({"query": "query logs"}, ERRORS, {}),
-        ({"query": '{"level": 3}'}, ERRORS, {}),
+        ({"query": "query logs"}, ERRORS, {"error_if": "false"}),
+        ({"query": '{"level": 3}'}, ERRORS, {"error_if": "false"}),
         ({}, [REFUSED], {"method": "GET"}),
-        ({"method": "card"}, {"id": 1, "error": "declined"}, {}),
+        ({"method": "card"}, {"id": 1, "error": "declined"}, {"method": "PATCH"}),
         (QUERY, {"data": ERRORS, "errors": []}, {}),
         (CALL, {"id": 1, "result": REFUSED, "error": None}, {}),
         (QUERY, ERRORS, {"detect_errors": False}),
         (QUERY, ERRORS, {"accept_status": "any"}),
         ({}, {"ok": True}, DECLARED),
         ({}, None, DECLARED),
+        ({}, {"ok": True, "error": None, "errors": [], "failed": 0}, {}),
+        ({}, {"errcode": 0, "error": "none", "status": 200}, {}),
+        ({}, {"id": 3, "code": 404}, {}),
+        ({}, {"id": 3, "status": "error", "error": "the job has failed"}, {"method": "GET"}),
+        ({}, {"checked": 3, "errors": ["line 2"]}, {"method": "GET"}),
+        ({}, {"id": 3, "status": "error"}, {"method": "PUT"}),
+        ({"run": {"success": False}}, {"id": 3, "success": False}, {}),
+        ([{"status": "failed"}] * 2, [{"id": 3, "status": "failed"}] * 2, {}),
+        ({"a": 1}, {"id": 3, "history": [{"status": "failed"}]}, {}),
+        ({}, NOT_OK, {"error_if": "code = 5"}),
+        ({}, NOT_OK, {"detect_errors": False}),
     ],
 )
 async def test_ordinary_data_is_a_result(sent, body, fields):
@@ -116,6 +147,34 @@ def perform(step, body):
 async def test_an_imported_operation_can_declare_errors():
     step = shop.make_step("type: shop.refund, body: {cents: 5}, error_if: errors")
     assert "No stock" in (await error_of(perform(step, ERRORS))).message
+
+
+async def test_an_imported_operation_fails_without_a_declaration():
+    step = shop.make_step("type: shop.refund, body: {cents: 5}")
+    assert (await error_of(perform(step, NOT_OK))).error_code == "error_in_body"
+
+
+@pytest.mark.parametrize(
+    "step",
+    [
+        "type: app.tickets.create, values: {subject: A, tags: [a, b]}",
+        "type: app.tickets.update, record_id: 7, values: {subject: A}",
+        "type: app.close, ticket: 7",
+    ],
+)
+async def test_a_profile_fails_without_a_declaration(step):
+    profile = desk.DESK.replace(" error_if: ok = false,", "")
+    outcome, requests = await desk.run(step, NOT_OK, profile=profile)
+    assert (outcome.state, len(requests)) == ("FAILED", 1)
+    assert "No stock" in outcome.error
+    assert "may have been written" not in outcome.error
+
+
+@pytest.mark.parametrize(("effect", "state"), [("pure", "COMPLETED"), ("idempotent", "FAILED")])
+async def test_the_errors_in_a_report_that_a_post_reads_are_data(effect, state):
+    step = f"type: http.request, method: POST, path: /check, effect: {effect}"
+    outcome, _ = await desk.run(step, ERRORS | {"checked": 3})
+    assert outcome.state == state
 
 
 async def test_verify_receives_not_found_but_fails_if_its_query_did_not_run():

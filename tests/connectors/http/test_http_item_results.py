@@ -57,6 +57,11 @@ async def test_results_that_do_not_match_leave_the_outcome_unknown(fields, body)
     assert caught.value.error_class is ErrorClass.TRANSIENT_UNKNOWN
 
 
+async def test_a_refusal_of_the_whole_list_is_no_empty_list_of_errors():
+    with pytest.raises(StepError, match="may have been written"):
+        await post(ERRORS | {"item_errors": "$list(errors)"}, {"success": False})
+
+
 async def test_a_207_that_the_process_checks_does_not_warn():
     assert "warning" not in (await post({"accept_status": [207]}, {}, 207)).detail
 
@@ -64,8 +69,6 @@ async def test_a_207_that_the_process_checks_does_not_warn():
 @pytest.mark.parametrize(
     ("condition", "body", "status", "code"),
     [
-        ("results[status >= 400]", {"results": [{"status": 201}, {"status": 400}]}, 200, "partly"),
-        ("$[ok = false]", [{"ok": False}, {"ok": True}], 200, "partly"),
         ("errors", {"errors": True, "items": [{"index": {}}, {"index": NO}]}, 200, "partly"),
         ("failed > 0", {"failed": 1}, 207, "partly"),
         ("results.error", {"results": [NO, NO]}, 200, "whole"),
@@ -73,7 +76,7 @@ async def test_a_207_that_the_process_checks_does_not_warn():
         ("ok = false", {"ok": False, "lines": ITEMS}, 200, "whole"),
     ],
 )
-async def test_error_if_tells_a_partial_refusal_from_a_whole_one(condition, body, status, code):
+async def test_evidence_of_a_partial_refusal_outweighs_atomic(condition, body, status, code):
     with pytest.raises(StepError) as caught:
-        await post({"error_if": condition}, body, status)
+        await post({"error_if": condition, "atomic": True}, body, status)
     assert caught.value.error_code == {"partly": "partly_refused", "whole": "error_in_body"}[code]

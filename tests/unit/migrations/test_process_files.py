@@ -302,6 +302,7 @@ def test_the_command_names_the_lines_that_need_a_decision(tmp_path):
         assert "time_offsets: warn" in file.read_text()
 
 
+POST = {"id": "p", "type": "http.request", "method": "POST"}
 MAP = {"id": "m", "type": "map", "to": {"a": "b"}}
 SAVE = {"id": "s", "type": "sql.upsert"}
 PARTS, REPLACES = {"accept_warnings": ["partial_replacement"]}, {"if_incomplete": "replace"}
@@ -335,6 +336,14 @@ KEEPS, PARTIAL, VALUES = (
         (
             {"steps": [{"id": "t", "type": "try", "accept_warnings": ["shared_catch"]}]},
             {"steps": [{"id": "t", "type": "try", "each": False}]},
+        ),
+        (
+            {"accept_warnings": ["unchecked_response"], "steps": [POST]},
+            {"steps": [POST | {"error_if": "false"}]},
+        ),
+        (
+            {"steps": [POST | {"error_if": "a", "accept_warnings": ["partial_refusal"]}]},
+            {"steps": [POST | {"error_if": "a", "atomic": True}]},
         ),
     ],
 )

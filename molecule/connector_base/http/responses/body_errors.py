@@ -3,15 +3,15 @@
 import asyncio
 import time
 from collections.abc import Mapping
-from dataclasses import dataclass
-from functools import partial
+from dataclasses import dataclass, replace
 from typing import Any, Final, Self
 
 from molecule.component.config import Config
 from molecule.component.contract import Request
 from molecule.component.spec import Field
 from molecule.connector_base.http.messages import HttpSender
-from molecule.connector_base.http.responses import bulk_responses
+from molecule.connector_base.http.responses import bulk_responses, common_errors
+from molecule.connector_base.http.responses.common_errors import Forms
 from molecule.connector_base.http.responses.error_responses import (
     BODY_ERROR,
     client_status_error,
@@ -26,13 +26,14 @@ from molecule.connector_base.http.responses.response_bodies import parse_body
 from molecule.connector_base.http.simple_requests import SAFE_METHODS
 from molecule.expression.expression import NOTHING, Expression
 from molecule.expression.names import Names
-from molecule.model.effect import ErrorClass
+from molecule.model.effect import PARTLY_REFUSED, ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
 
 FIELDS: Final = {
     "error_if": Field.expression(
-        "Condition on the body of a 2xx response, such as `ok = false`. If it holds, the server "
-        "has refused the request, and the step fails.",
+        "Condition on the body of a 2xx response, such as `code != 0`. If it holds, the server has "
+        "refused the request, and the step fails. It replaces the test for common forms such as "
+        "`ok: false`.",
         required=False,
         of_answer=True,
     ),
@@ -48,16 +49,23 @@ FIELDS: Final = {
         of_answer=True,
     ),
     "detect_errors": Field.boolean(
-        "Fail on [GraphQL and JSON-RPC errors]"
+        "Fail on [GraphQL, JSON-RPC and other common errors]"
         "(../connectors/http.md#errors-with-a-success-status). "
         "If false, the process must check the body itself.",
         default=True,
     ),
 }
+ATOMIC: Final = Field.boolean(
+    "Whether the API writes nothing of a request that it refuses with a 2xx response. Only then is "
+    "a refused request that holds a list [sent again](../connectors/http.md#partial-refusals)."
+).added_in("0.9.0")
 DEFAULTS: Final = {name: field.default for name, field in FIELDS.items()}
 RawResponse = tuple[int, Mapping[str, str], bytes]
 """The status, the headers and the content."""
-_PARTLY_REFUSED: Final = "partly_refused"
+_IF_LIST: Final = (
+    "; set `item_results` to fail only the refused items, or `atomic: true` if the API refuses a "
+    "list only as a whole"
+)
 _ON_LOOP_BYTES_MAX: Final = 16 * 1024
 _REASON_LENGTH_MAX: Final = 800
 
@@ -71,6 +79,7 @@ class BodyCheck:
     reason: Expression | None = None
     detects: bool = True
     in_verify: bool = False
+    is_atomic: bool = False
 
     @classmethod
     def read(cls, config: Config, *, may_detect: bool = True, in_verify: bool = False) -> Self:
@@ -81,7 +90,8 @@ class BodyCheck:
         if reason and not (error_if or retry_if):
             raise InvalidConfig("error_reason: requires `error_if` or `retry_if`")
         detects = may_detect and config.boolean("detect_errors")
-        return cls(error_if, retry_if, reason, detects, in_verify)
+        is_atomic = "atomic" in config and bool(config.anything("atomic"))
+        return cls(error_if, retry_if, reason, detects, in_verify, is_atomic)
 
     @property
     def is_declared(self) -> bool:
@@ -89,19 +99,30 @@ class BodyCheck:
         return self.error_if is not None or self.retry_if is not None
 
     async def check(
-        self, client: HttpSender, request: Request, response: RawResponse, body: Any
+        self,
+        client: HttpSender,
+        request: Request,
+        response: RawResponse,
+        body: Any,
+        forms: Forms = Forms.NONE,
     ) -> None:
         """Raise the error that a response reports. `body` is the content as the step read it."""
         content = response[2]
-        if not (self.is_declared or (self.detects and may_report_error(content))):
+        if self.error_if is not None or self.in_verify or not self.detects:
+            forms = Forms.NONE
+        if not (
+            self.is_declared
+            or (self.detects and may_report_error(content))
+            or common_errors.may_have_error(forms, content, body)
+        ):
             return
         if len(content) > _ON_LOOP_BYTES_MAX:
-            await asyncio.to_thread(self._check, client, request, response, body)
+            await asyncio.to_thread(self._check, client, request, response, body, forms)
         else:
-            self._check(client, request, response, body)
+            self._check(client, request, response, body, forms)
 
     def _check(
-        self, client: HttpSender, request: Request, response: RawResponse, body: Any
+        self, client: HttpSender, request: Request, response: RawResponse, body: Any, forms: Forms
     ) -> None:
         status, headers, content = response
         if isinstance(body, str | bytes):
@@ -109,24 +130,28 @@ class BodyCheck:
         refusal = find_refusal(client.base_url, request.body, body) if self.detects else None
         if self.in_verify and refusal and not refusal.is_inconclusive:
             refusal = None  # The conditions of `verify` may depend on a "not found" error.
-        note = ""
-        is_partial = refusal is not None and refusal.is_partial
         try:
-            if not is_partial and evaluate(self.retry_if, body):
+            if not (refusal and refusal.is_partial) and evaluate(self.retry_if, body):
                 refusal = Refusal(BODY_ERROR, self._reason(body), is_transient=True)
-            elif refusal is None and evaluate(self.error_if, body):
-                is_mixed = not is_partial and bulk_responses.accepts_some(
-                    request.body, status, body, partial(evaluate, self.error_if)
-                )
-                code = _PARTLY_REFUSED if is_mixed else BODY_ERROR
-                refusal = Refusal(code, self._reason(body), is_partial=is_partial)
-                if not (is_mixed or is_partial):
-                    note = bulk_responses.unexplained_items(request.body, body)
+            elif refusal is None:
+                refusal = self._find(request, status, body, forms)
         except StepError as error:
             if refusal is None:
                 raise unchecked_error(request, status, error.message) from None
         if refusal is not None:
-            raise refusal_error(client, request, response, refusal, note)
+            raise refusal_error(client, request, response, refusal)
+
+    def _find(self, request: Request, status: int, body: Any, forms: Forms) -> Refusal | None:
+        refusal: Refusal | None
+        if evaluate(self.error_if, body):
+            refusal = Refusal(BODY_ERROR, self._reason(body))
+        elif (refusal := common_errors.find(forms, request.body, body)) is None:
+            return None
+        if forms is not Forms.OF_READ and bulk_responses.may_accept_some(
+            request.body, status, body, is_atomic=self.is_atomic
+        ):
+            return replace(refusal, code=PARTLY_REFUSED, advice=_IF_LIST + refusal.advice)
+        return refusal
 
     def _reason(self, body: Any) -> str:
         try:
@@ -147,7 +172,7 @@ def body_expression(config: Config, name: str, subject: str = "response") -> Exp
 
 
 def refusal_error(
-    client: HttpSender, request: Request, response: RawResponse, refusal: Refusal, note: str = ""
+    client: HttpSender, request: Request, response: RawResponse, refusal: Refusal
 ) -> StepError:
     """Return the definite error for a refusal, with the response in `$error`."""
     status, headers, content = response
@@ -157,13 +182,10 @@ def refusal_error(
     reason = client.redact_token(refusal.reason.encode()).decode()[:_REASON_LENGTH_MAX]
     if refusal.is_partial:
         reason += "; the rest of the request succeeded, so send only the failed part again"
-    elif refusal.code == _PARTLY_REFUSED:
-        reason += (
-            "; other items may have been accepted, so send only the refused ones again; "
-            "`item_results` sets only those aside"
-        )
+    elif refusal.code == PARTLY_REFUSED:
+        reason += "; a part may have been written, so check the target before you send it again"
     return StepError(
-        f"{request.target} -> {status} {reason}{note}",
+        f"{request.target} -> {status} {reason}{refusal.advice}",
         error_class=ErrorClass.TRANSIENT_DEFINITE if refusal.is_transient else ErrorClass.PERMANENT,
         error_code="partly_applied" if refusal.is_partial else refusal.code,
         **generic.facts,

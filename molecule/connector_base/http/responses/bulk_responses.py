@@ -1,61 +1,54 @@
-"""Recognize a bulk request that has partly succeeded, in a step without `item_results`."""
+"""Decide whether a refused request may have written some of its items."""
 
-from collections.abc import Callable, Mapping
-from contextlib import suppress
+import re
+from collections.abc import Mapping
 from http import HTTPStatus
-from typing import Any
+from typing import Any, Final
 
 import orjson
 
 from molecule.connector_base.http.simple_requests import SAFE_METHODS
-from molecule.model.effect import ITEMS_REFUSED, LIST_REFUSED
-from molecule.model.errors import StepError
+
+_REPEATED: Final = re.compile(rb"</([\w:.-]+)>\s*<\1[\s>]|\A\s*+[^<][^\n]*+\n\s*+\S")
+"""Two sibling elements of one name in XML, or two lines of CSV or JSON Lines."""
 
 
 def count_items(content: Any) -> int:
-    """Return the length of the list that a JSON body is or wraps, and otherwise 1."""
+    """Return the length of the longest list that a JSON body is or wraps, and otherwise 1."""
     try:
-        body = orjson.loads(content)
+        return _longest(orjson.loads(content))
     except orjson.JSONDecodeError:
         return 1
-    values = body.values() if isinstance(body, dict) else [body]
-    return max((len(value) for value in values if isinstance(value, list) and value), default=1)
 
 
-def accepts_some(
-    message: Mapping[str, Any], status: int, body: Any, is_error: Callable[[Any], Any]
-) -> bool:
-    """Return whether the response `body`, for which `is_error` holds, accepts some of the items.
-
-    A list in the request is no evidence, because an order with lines is refused as a whole.
-    """
+def may_accept_some(message: Mapping[str, Any], status: int, body: Any, *, is_atomic: bool) -> bool:
+    """Return whether a write may have had a part of its effect, although `body` refuses it."""
     if message["method"] in SAFE_METHODS:
         return False
     if status == HTTPStatus.MULTI_STATUS:
         return True
+    if not is_atomic:
+        return _holds_list(message.get("content"))
     count = count_items(message.get("content"))
-    for name, results in body.items() if isinstance(body, dict) else [(None, body)]:
-        if count == 1 or not isinstance(results, list) or len(results) != count:
-            continue
-        # The condition may test only a flag that sums the results up.
-        if len(set(map(_has_error, results))) > 1:
-            return True
-        for result in results:
-            with suppress(StepError):
-                if not is_error([result] if name is None else body | {name: [result]}):
-                    return True
-    return False
+    return any(
+        isinstance(one, list) and len(one) == count and len(set(map(_has_error, one))) > 1
+        for one in (body.values() if isinstance(body, dict) else [body])
+    )
 
 
-def unexplained_items(message: Mapping[str, Any], body: Any) -> str:
-    """Return the end of the error for a refused write of several items without a result each."""
-    content = message.get("content")
-    if message["method"] in SAFE_METHODS or (count := count_items(content)) == 1:
-        return ""
-    lists = body.values() if isinstance(body, dict) else [body]
-    if any(isinstance(one, list) and len(one) == count for one in lists):
-        return ""
-    return LIST_REFUSED if isinstance(orjson.loads(content or ""), list) else ITEMS_REFUSED
+def _holds_list(content: Any) -> bool:
+    if not isinstance(content, bytes):
+        return content is not None  # A stored file is streamed, and may hold anything.
+    try:
+        return _longest(orjson.loads(content)) > 1
+    except orjson.JSONDecodeError:
+        return _REPEATED.search(content) is not None
+
+
+def _longest(value: Any) -> int:
+    if isinstance(value, dict):
+        return max(map(_longest, value.values()), default=1)
+    return max(len(value), 1) if isinstance(value, list) else 1
 
 
 def _has_error(result: Any) -> bool:

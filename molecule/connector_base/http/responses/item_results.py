@@ -86,6 +86,8 @@ class ItemResults:
         if (listed := results or errors) is None or (results and errors):
             raise InvalidConfig("item_results: a bulk request needs either this or `item_errors`")
         self._listed = listed
+        self.lists_all = results is not None
+        """Whether a response has a result for each item, and not only for the refused ones."""
         self._error_if = body_expression(config, "item_error_if")
         self._retry_if = body_expression(config, "item_retry_if")
         self._field = config.optional_text("items_field")

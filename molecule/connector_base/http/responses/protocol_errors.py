@@ -37,6 +37,7 @@ class Refusal:
     """Whether other parts of the request may have changed something."""
     is_inconclusive: bool = False
     """Whether the server did not run the request, so that the error cannot mean "not found"."""
+    advice: str = ""
 
 
 def may_report_error(content: bytes) -> bool:

@@ -13,6 +13,7 @@ from molecule.component.registry import profile_protocol, spec_of
 from molecule.component.spec import Field, Spec
 from molecule.connector_base.http import empty_filters, profile_templates
 from molecule.connector_base.http.profile_records import CHANGES, OPTIONAL, PAGES_MAX
+from molecule.connector_base.http.responses import body_errors
 from molecule.connectors.http.paginate import HttpPaginate
 from molecule.connectors.http.profiles import checks, requests
 from molecule.connectors.http.profiles.lists import ProfileList
@@ -35,6 +36,7 @@ _OPERATION: Final = {
     **(SETTINGS["list"].parts or {}),
     "path": Field.template("Request path, relative to `base_url`."),
     "result": Field.expression("Expression on the response.", required=False, of_answer=True),
+    "atomic": body_errors.ATOMIC,
     "idempotency_key": Field.any("Where the request carries its effect key."),
     "filters": _FILTERS,
     "list_styles": _LIST_STYLES,

@@ -15,6 +15,7 @@ from molecule.connector_base.http import empty_filters
 from molecule.connector_base.http.messages import HttpSender, RequestHead
 from molecule.connector_base.http.paginate import holds_only_error
 from molecule.connector_base.http.responses import body_errors, web_pages
+from molecule.connector_base.http.responses.common_errors import Forms
 from molecule.connector_base.http.responses.error_responses import (
     BODY_ERROR,
     client_status_error,
@@ -89,7 +90,9 @@ class Endpoint:
     def _configure(self, config: Config) -> None:
         self.config, self.method = config, config.text("method")
         self.batch: int | None = config.anything("batch")
-        self._head, self._errors = RequestHead(config), body_errors.BodyCheck.read(config)
+        self._head = RequestHead(config)
+        # The lists in a record are its lines. `write` itself judges a refused batch.
+        self._errors = replace(body_errors.BodyCheck.read(config), is_atomic=True)
         self._result, self._missing_if, self._stale_if = (
             body_errors.body_expression(config, one) for one in ("result", "missing_if", "stale_if")
         )
@@ -210,7 +213,9 @@ class Endpoint:
             failure = client_status_error(client, request, *raw)
             failure.message += self._advice(status)
             raise failure
-        await self._errors.check(client, request, raw, body)
+        is_judged = record_of(body, self.id_field) or self.config.has("item_error")
+        forms = Forms.FLAGS if self._is_write and not is_judged else Forms.NONE
+        await self._errors.check(client, request, raw, body, forms)
         may_be_partial = self._is_write and (self.batch or self.name == "create")
         if not may_be_partial and holds_only_error(body) and not record_of(body, self.id_field):
             refusal = Refusal(BODY_ERROR, summarize(body))

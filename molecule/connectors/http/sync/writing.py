@@ -26,7 +26,7 @@ from molecule.connectors.http.sync.records import (
     with_values,
 )
 from molecule.connectors.http.sync.settings import words_read
-from molecule.model.effect import ErrorClass
+from molecule.model.effect import PARTIAL_CODES, ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
 
 _REFUSALS: Final = (ErrorClass.PERMANENT, ErrorClass.DATA)
@@ -109,7 +109,7 @@ class WriteEndpoint(Endpoint):
         is_refusal = error.error_class is ErrorClass.PERMANENT and not is_outage(error)
         is_atomic = count == 1 or self.config.anything("atomic")
         return self.name == "create" and (
-            error.error_code == "partly_applied" or (is_refusal and not is_atomic)
+            error.error_code in PARTIAL_CODES or (is_refusal and not is_atomic)
         )
 
     def message_for(self, side: SyncSide, writes: Sequence[SyncWrite]) -> Message:

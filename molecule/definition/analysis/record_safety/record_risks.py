@@ -11,7 +11,6 @@ from molecule.definition.analysis.record_safety import bad_records, own_source
 from molecule.definition.process.model import OnError, OutputMode, ProcessDefinition, StepNode
 from molecule.definition.process.replication import expression_facts
 from molecule.expression.expression import Expressions
-from molecule.expression.template import StringTemplate, Template
 from molecule.model.effect import Effect
 from molecule.model.runtime.versions.source_profile import SourceProfile
 
@@ -82,28 +81,6 @@ def _is_combined(steps: list[StepNode]) -> bool:
         if step_roles.combines(step) and step.data_flow.sets is None:
             return True
     return False
-
-
-def may_be_partly_refused(definition: ProcessDefinition, step: StepNode) -> bool:
-    """Return whether `error_if` may take a request for refused although some items were not."""
-    config = step.config
-    if "error_if" not in config or not config.has("error_if") or step.capabilities.reports_items:
-        return False
-    body = config.anything("body") if "body" in config else None
-    if isinstance(body, Template) and not _may_hold_list(body.shape):
-        return False
-    earlier = list(step_roles.before(definition.steps, step.path))
-    if _is_combined(earlier):
-        return True
-    # Nothing shows whether the lists in a process's input are a batch or the lines of one record.
-    is_input = not any(step_roles.reads(one) or step_roles.unpacks(one) for one in earlier)
-    return is_input and not definition.trigger.capabilities.delivers_rows_once
-
-
-def _may_hold_list(shape: object) -> bool:
-    if isinstance(shape, dict | list):
-        return any(map(_may_hold_list, shape.values() if isinstance(shape, dict) else shape))
-    return isinstance(shape, StringTemplate) and len(shape.parts) == 1
 
 
 def sends_source_rows(

@@ -443,8 +443,8 @@ EXPLANATIONS: Final[Mapping[str, tuple[str, str]]] = {
         "send only the failed part as a new input, because a repair would repeat the whole request",
     ),
     "partly_refused": (
-        "`error_if` failed a bulk request, although the response accepts some of its items",
-        "send only the refused items as a new input, and replace `error_if` with `item_results`",
+        "a 2xx response reports an error, but a part of the request may have been written",
+        "check the target, and send only what it lacks; for a list, set `item_results` or `atomic`",
     ),
     # Salesforce
     "api_reserve": (

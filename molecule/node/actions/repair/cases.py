@@ -9,7 +9,8 @@ from molecule.cluster.rules import replay_table
 from molecule.cluster.rules.data import key_sets
 from molecule.cluster.rules.executions import imported_executions
 from molecule.cluster.state.cluster_state import Version
-from molecule.model.effect import ITEMS_REFUSED, LIST_REFUSED, Effect
+from molecule.migrations import bulk_refusals
+from molecule.model.effect import Effect
 from molecule.model.records.write_claims import OUTDATED
 from molecule.model.runtime.execution_states import TERMINAL, ExecutionState
 from molecule.model.runtime.versions.repair_profile import RepairProfile
@@ -58,11 +59,9 @@ class Subject:
 def _partly_refused(case: Case, path: str, code: str, error: str) -> str:
     """Return the step if `error_if` has failed a `once` request that held several records."""
     step = (case.former_profile or case.profile).steps.get(path)
-    if code != "error_in_body" or step is None or step.effect is not Effect.ONCE:
+    if step is None or step.effect is not Effect.ONCE:
         return ""
-    # A list inside an object may be the lines of one order, which is refused as a whole.
-    is_bulk = LIST_REFUSED in error or (step.joins_rows and ITEMS_REFUSED in error)
-    return path if is_bulk else ""
+    return path if bulk_refusals.may_be_partial(code, error, joins_rows=step.joins_rows) else ""
 
 
 class CaseReader:

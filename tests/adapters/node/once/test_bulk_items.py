@@ -108,7 +108,7 @@ async def test_a_key_for_each_item_is_refused(bank):
 
 
 async def test_an_unexamined_207_confirms_nothing(bank):
-    await bank.apply(READ, COMBINE, send(""))
+    await bank.apply(READ, COMBINE, send("detect_errors: false"))
     name = await bank.run()
     assert await totals(bank, name) == (0, 0, 5)
     assert "some items may have been refused" in await bank.timeline(name)
@@ -214,9 +214,10 @@ async def test_a_refused_bulk_request_that_fails_alone_is_not_sent_again(lists, 
     [
         ([send("body: '${rows}', error_if: ok = false")], True),
         ([READ, COMBINE, send("body: {rows: '${$}'}, error_if: ok = false, on_error: fail")], True),
-        ([send("error_if: ok = false")], False),
+        ([send("")], True),
+        ([send("error_if: ok = false, atomic: true")], False),
     ],
-    ids=["list", "combined rows", "order with lines"],
+    ids=["list", "combined rows", "undeclared", "order with lines"],
 )
 async def test_a_bulk_refusal_that_names_no_item_needs_a_person(lists, steps, asks, action):
     requests = []
@@ -230,7 +231,27 @@ async def test_a_bulk_refusal_that_names_no_item_needs_a_person(lists, steps, as
         await lists.apply(*steps)
         await lists.run(BATCH, state="FAILED")
         outcome = await lists.node.bulk(action, {"process": "job"})
-        assert ("may have accepted some" in str(outcome), len(requests)) == (asks, 2 - asks)
+        assert ("must not happen twice" in str(outcome), len(requests)) == (asks, 2 - asks)
         if asks:
             await lists.node.bulk(action, {"process": "job"}, repeat=True)
         assert requests[1] == requests[0]
+
+
+@pytest.mark.parametrize(
+    ("rows", "state", "count"), [([1], "COMPLETED", 2), ([1, 2], "IN_DOUBT", 1)]
+)
+async def test_the_next_run_sends_a_refused_request_unless_it_held_a_list(
+    lists, rows, state, count
+):
+    requests = []
+
+    async def serve(request):
+        requests.append(await request.json())
+        return web.json_response({"ok": len(requests) > 1})
+
+    async with RawTestServer(serve, host="127.0.0.1") as server:
+        lists.connections["bank"] = ("http", {"base_url": f"http://127.0.0.1:{server.port}"})
+        await lists.apply(send("once_per: {batch: name}"))
+        await lists.run({"name": "a", "rows": rows}, state="FAILED")
+        await lists.run({"name": "a", "rows": rows}, state=state)
+    assert len(requests) == count

@@ -20,7 +20,6 @@ QUERY = (
 )
 ORDER = {"id": "O-1", "no": 4, "customer_id": 7, "region": None}
 ROWS = [{"id": 1}, {"id": 2}]
-REFUSED = {"ok": False, "error": "secret"}
 CUSTOMER = {"id": 7, "tier": "gold"}
 
 
@@ -43,13 +42,6 @@ def warnings(steps, body, **response):
 @pytest.mark.parametrize(
     ("steps", "body", "advice"),
     [
-        (GET % "", REFUSED, "`error_if: ok = false`"),
-        (POST % ", output: keep" + MAP % "a: ok ?? 1", REFUSED, "`error_if: ok = false`"),
-        (POST % "", {"status": "error"}, '`error_if: status = "error"`'),
-        (POST % "", {"errors": [{"message": "secret"}]}, "`error_if: $boolean(errors)`"),
-        (POST % "", {"created": 1, "failed": 2}, "$boolean(failed)"),
-        (POST % "", {"results": [{"success": True}, {"success": False}]}, "`item_results`"),
-        (POST % "", {"code": 422}, "`error_if: code >= 400`"),
         (QUERY % "region = :r", [], "IS NOT DISTINCT FROM :r"),
         (QUERY % "region = NULL OR b > :r", [], "`IS NULL`"),
         (QUERY % "a = a AND b > :r", ROWS, "`a = :a`"),
@@ -70,19 +62,9 @@ def test_a_reply_reveals_a_mistake(steps, body, advice):
     assert "secret" not in warning
 
 
-def test_an_accepted_status_may_have_an_error_in_its_body():
-    assert warnings(POST % ", accept_status: [409]", REFUSED, status=409) == []
-
-
 @pytest.mark.parametrize(
     ("steps", "body"),
     [
-        (GET % "", {"id": 3, "status": "error", "error": "the job has failed"}),
-        (POST % "", {"ok": True, "error": None, "errors": [], "failed": 0}),
-        (POST % ", error_if: code = 5", REFUSED),
-        (POST % ", detect_errors: false", REFUSED),
-        (POST % ", accept_warnings: [unchecked_response]", REFUSED),
-        (POST % ", output: {into: chat}" + MAP % "sent: chat.ok", REFUSED),
         (QUERY % "region IS NOT DISTINCT FROM :r", []),
         (QUERY % ":r IS NULL OR region = :r", []),
         (QUERY % "a = 1 OR region = :r", ROWS),
