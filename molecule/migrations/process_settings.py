@@ -471,6 +471,9 @@ SETTINGS: Final = (
         is_strict_in_0_5=True,
         caution="the step now fails if the target leaves a file that is not in `scratch_files`",
     ),
+    Setting(
+        "table_rules", _of("sql", "delete", "insert", "upsert"), respelled={"check": lambda _: None}
+    ),
     Setting("row_lists", _of("sql", "insert", "upsert")),
     Setting("outdated_writes", _OPTIONS),
     Setting(

@@ -12,7 +12,7 @@ from molecule.component.replacements import IF_INCOMPLETE, IF_INCOMPLETE_FIELD
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.writes import UNDECLARED
 from molecule.connector_base.sql.statement import Statement
-from molecule.connectors.sql import time_rules
+from molecule.connectors.sql import table_rules, time_rules
 from molecule.connectors.sql.bulk.fitting import TableWrite
 from molecule.connectors.sql.bulk.table_writer import Refusals
 from molecule.connectors.sql.bulk.target_table import TargetTable
@@ -51,6 +51,7 @@ _NAMING_ROWS_MAX: Final = 100
                 IF_INCOMPLETE_FIELD.choices,
                 default="fail",
             ).added_in("0.9.0"),
+            "table_rules": table_rules.FIELDS["table_rules"].added_in("0.9.0"),
             **time_rules.FIELDS,
         },
         effect=None,

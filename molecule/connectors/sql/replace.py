@@ -76,7 +76,7 @@ _NO_PARENT: Final = "`where` had no value, so nothing was deleted [skipped_repla
             IF_INCOMPLETE: IF_INCOMPLETE_FIELD,
             "table_rules": Field.choice(
                 "`check`, the default, fails if a foreign key would change a table that no later "
-                "step fills, and warns if a trigger keeps or discards rows. With `keep`, the rows "
+                "step fills, and warns if a trigger marks old rows. With `keep`, the rows "
                 "that remain keep their children in such a table. `strict` keeps those in all "
                 "tables, and fails instead of warning. `trust` only deletes and inserts. "
                 "`cascade` is `check`, but only warns about a foreign key.",

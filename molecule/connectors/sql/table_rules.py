@@ -11,19 +11,18 @@ from molecule.model.errors import InvalidConfig, StepError
 
 FIELDS: Final = {
     "table_rules": Field.choice(
-        "How to treat a row that a trigger, rule or policy "
-        "[skips](../connectors/sql.md#confirmed-row-counts). "
-        "`check` counts it as unexplained, which raises an alert. `strict` fails its document. "
-        "`trust` counts it as filtered.",
-        ("check", "strict", "trust"),
-        default="check",
+        "By default, a document fails if a trigger, rule or policy "
+        "[skips](../connectors/sql.md#confirmed-row-counts) its row. `trust` counts the row as "
+        "filtered. `strict` also fails a deletion whose trigger only marks the row.",
+        ("strict", "trust"),
+        required=False,
     )
 }
 
 
 def of(config: Config) -> str:
-    """Return a step's setting. Raises `InvalidConfig`."""
-    rules = config.text("table_rules") if "table_rules" in config else "check"
+    """Return a step's setting, or "" for the default. Raises `InvalidConfig`."""
+    rules = config.optional_text("table_rules") or ""
     if rules == "strict" and "source_version" in config and config.has("source_version"):
         raise InvalidConfig(
             "table_rules: `strict` cannot be combined with `source_version`, because the database "
@@ -34,7 +33,7 @@ def of(config: Config) -> str:
 
 def refuses(rules: str, receipt: Receipt | None) -> bool:
     """Return whether a write with this receipt must be rolled back."""
-    return rules == "strict" and receipt is not None and _unexplained(receipt) > 0
+    return rules != "trust" and receipt is not None and _unexplained(receipt) > 0
 
 
 def refusal(table: str) -> StepError:

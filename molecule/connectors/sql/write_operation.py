@@ -132,7 +132,7 @@ class WriteOperation(CoreCapabilities, ABC):
         if not alone and len(given.rows) > _LISTED_ROWS_MAX * len(bodies):
             raise refuse_batches("each document is a long list of rows already")
         # A prepared statement claims only the call's own effect key.
-        may_prepare = (alone or not self._exactly_once) and self._table_rules == "check"
+        may_prepare = (alone or not self._exactly_once) and self._table_rules != "trust"
         if may_prepare and (written := await self._run_prepared(client, given.rows, call)):
             return written
         try:
@@ -180,9 +180,8 @@ class WriteOperation(CoreCapabilities, ABC):
                 results = await stored_results.complete(client.dialect, connection, claims, results)
             receipt = await self._receipt(write, len(given.rows))
             if table_rules.refuses(self._table_rules, receipt):
-                if not alone:
-                    raise refuse_batches("the table has skipped a row of the batch")
-                raise table_rules.refusal(self._target.name)
+                # The engine divides a batch until it has found the document.
+                raise table_rules.refusal(self._target.name or "the table")
         receipt = table_rules.explained(self._table_rules, receipt)
         is_repeat = not new.bodies
         notes = write.detail()

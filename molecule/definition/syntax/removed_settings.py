@@ -55,6 +55,10 @@ _VALUES: Final = {
             "replace an `sql.upsert` of captured changes with `sql.write`"
         ),
     ),
+    "table_rules": (
+        "check",
+        "delete the line, or write `trust` if the table skips rows on purpose",
+    ),
 }
 """The removed value of each field that stays, with its upgrade step."""
 

@@ -165,7 +165,8 @@ async def test_an_update_uses_no_sequence_value_and_fires_no_insert_trigger(clie
         "CREATE TRIGGER f BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION f()",
     )
     await write(client, {"id": 1, "price": 7})
-    assert (await write(client, {**ROW, "id": 3})).receipt.accepted == 0
+    with pytest.raises(StepError, match="has skipped the row"):
+        await write(client, {**ROW, "id": 3})
     assert await server.run("SELECT * FROM t ORDER BY 1") == [[(1, 7, 1), (2, 1, 2)]]
 
 

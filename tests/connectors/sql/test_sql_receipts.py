@@ -22,6 +22,7 @@ INSERT = "type: sql.insert, table: t"
 UPSERT = "type: sql.upsert, table: t, match: id"
 DELETE = "type: sql.delete, table: t, match: id"
 EXECUTE = "type: sql.execute, parameters: {id: id, n: n}, statement: '%s'"
+TRUST = ", table_rules: trust"
 OWN_INSERT = "INSERT INTO t (id, n) VALUES (:id, :n)"
 
 
@@ -70,19 +71,26 @@ async def discard(target, event, condition, action=""):
 
 
 @only("postgres", "sqlite")
-@pytest.mark.parametrize(("rules", "skipped"), [("check", 0), ("trust", 1)])
-@pytest.mark.parametrize("config", [INSERT, UPSERT])
-async def test_a_discarded_row_is_explained_only_by_trust(target, write, config, rules, skipped):
+@pytest.mark.parametrize("config", [INSERT, UPSERT, EXECUTE % OWN_INSERT])
+async def test_a_discarded_row_is_explained_by_trust(target, write, config):
     await discard(target, "INSERT", "NEW.id = 3")
-    assert await write(f"{config}, table_rules: {rules}", rows(range(5))) == Receipt(5, 4, skipped)
+    assert await write(f"{config}, table_rules: trust", rows(range(5))) == Receipt(5, 4, 1)
 
 
 @only("postgres", "sqlite")
-@pytest.mark.parametrize(("rules", "skipped"), [("check", 1), ("trust", 2)])
-async def test_a_row_that_survives_its_deletion_is_unexplained(target, write, rules, skipped):
+async def test_a_row_that_survives_its_deletion_is_explained_by_trust(target, write):
     await target.run("INSERT INTO t (id) VALUES (1), (2)")
     await discard(target, "DELETE", "OLD.id = 2")
-    assert await write(f"{DELETE}, table_rules: {rules}", rows([1, 2, 9])) == Receipt(3, 1, skipped)
+    assert await write(f"{DELETE}, table_rules: trust", rows([1, 2, 9])) == Receipt(3, 1, 2)
+
+
+@only("postgres")
+async def test_a_marked_row_does_not_hide_a_kept_one(target):
+    await target.run("INSERT INTO t (id) VALUES (1), (2)")
+    await discard(target, "DELETE", "true", "UPDATE t SET n = 7 WHERE id = OLD.id AND id = 1;")
+    outcome = await target.load(DELETE, rows([1, 2])).outcome()
+    assert (outcome.state, len(outcome.dead_letters)) == ("FAILED", 1)
+    assert await target.run("SELECT n FROM t ORDER BY id") == [(7,), (None,)]
 
 
 @only("postgres", "sqlite")
@@ -101,15 +109,16 @@ async def test_a_row_that_a_trigger_marks_as_deleted_is_filtered(target, write):
 
 @only("postgres", "sqlite")
 @pytest.mark.parametrize("batches", [False, True])
-async def test_with_strict_rules_only_the_skipped_rows_become_dead_letters(target, batches):
+@pytest.mark.parametrize("insert", [f"{INSERT}, exactly_once: true", UPSERT, EXECUTE % OWN_INSERT])
+async def test_only_the_skipped_rows_become_dead_letters(target, batches, insert):
     async def dead_letters(config):
-        config += ", table_rules: strict, on_error: dead_letter"
+        config += ", on_error: dead_letter"
         return len(
             (await target.load(config, rows(range(5)), batches=batches).outcome()).dead_letters
         )
 
     await discard(target, "INSERT", "NEW.id = 3")
-    assert await dead_letters(f"{INSERT}, exactly_once: true") == 1
+    assert await dead_letters(insert) == 1
     assert await target.ids() == [0, 1, 2, 4]
     await target.run("DROP TRIGGER d" + ("" if "sqlite:" in target.settings else " ON t"))
     await discard(target, "DELETE", "OLD.id = 1")
@@ -134,8 +143,8 @@ async def test_ordinary_writes_leave_no_difference(target, write):
 async def test_a_discarded_insert_is_a_difference(target, write):
     await discard(target, "INSERT", "NEW.id < 3")
     for config in (UPSERT, INSERT, EXECUTE % OWN_INSERT, EXECUTE % f"{OWN_INSERT} RETURNING id"):
-        assert await write(config, rows(range(20))) == Receipt(20, 17), config
-    assert await write(UPSERT, rows([1, 50] * 10)) == Receipt(20, 10)
+        assert await write(config + TRUST, rows(range(20))) == Receipt(20, 17, 3), config
+    assert await write(UPSERT + TRUST, rows([1, 50] * 10)) == Receipt(20, 10, 10)
     async with opened(target.settings) as client, refused("a trigger", ErrorClass.PERMANENT):
         await step(client, "insert", {"id": 1}, table="t", returning="id")
 
@@ -147,8 +156,8 @@ async def test_a_skipped_update_inserts_nothing_and_differs_only_if_values_do(ta
     await write(INSERT, rows(range(18)))
     await discard(target, "UPDATE", "NEW.n = OLD.n OR NEW.id < 3")
     assert await write(UPSERT, rows(range(20))) == Receipt(20, 20)
-    assert await write(UPSERT, rows(range(20), 2)) == Receipt(20, 17)
-    assert await write(UPSERT, rows([1, 20] * 10, 3)) == Receipt(20, 10)
+    assert await write(UPSERT + TRUST, rows(range(20), 2)) == Receipt(20, 17, 3)
+    assert await write(UPSERT + TRUST, rows([1, 20] * 10, 3)) == Receipt(20, 10, 10)
     assert await target.ids() == list(range(21))
 
 
@@ -156,7 +165,7 @@ async def test_a_skipped_update_inserts_nothing_and_differs_only_if_values_do(ta
 async def test_a_rule_that_discards_updates(target, write):
     await write(INSERT, rows(range(18)))
     await target.run("CREATE RULE r AS ON UPDATE TO t WHERE OLD.id < 3 DO INSTEAD NOTHING")
-    assert await write(UPSERT, rows(range(20), 2)) == Receipt(20, 17)
+    assert await write(UPSERT + TRUST, rows(range(20), 2)) == Receipt(20, 17, 3)
     assert await target.ids() == list(range(20))
 
 

@@ -153,8 +153,8 @@ async def test_a_trigger_that_keeps_an_old_row_fails_a_strict_replacement(db, wa
 async def test_a_deletion_that_a_trigger_skips_is_reported(db):
     await discard(db, "DELETE", "OLD.id = 3")
     load = db.load("type: sql.delete, table: t, match: id", [{"id": 3}, {"id": 9}])
-    await load.outcome()
-    assert "has kept 1 rows" in load.warnings
+    outcome = await load.outcome()
+    assert (outcome.state, len(outcome.dead_letters)) == ("FAILED", 1)
 
 
 async def add_view(db, deletion):
@@ -190,8 +190,8 @@ async def test_a_views_trigger_must_at_least_mark_the_old_rows(db, marks):
 
 
 @only("postgres", "sqlite")
-@strictly
-async def test_a_trigger_that_discards_a_new_row_fails_a_strict_replacement(db, way):
+@each_way
+async def test_a_trigger_that_discards_a_new_row_fails_a_replacement(db, way):
     await discard(db, "INSERT", "NEW.id = 4")
     assert "has discarded 1 of the new rows" in await replace(db, way)
     assert await db.ids() == [1, 2, 3]
@@ -239,13 +239,11 @@ async def test_a_trigger_may_mark_old_rows_as_deleted(db, way):
 
 
 @only("postgres", "sqlite")
-@pytest.mark.parametrize("way", [REPLACE, SCOPED])
-async def test_a_trigger_may_discard_duplicates(db, way):
+async def test_a_trusted_trigger_may_discard_duplicates(db):
     await discard(db, "INSERT", "NEW.s = 'again'")
-    load = db.load(f"{way}, table: t", [*NEW, NEW[0] | {"s": "again"}])
+    load = db.load(f"{TRUST}, table: t", [*NEW, NEW[0] | {"s": "again"}])
     assert (await load.outcome()).error == ""
     await assert_stored(db)
-    assert "has discarded 1" in load.warnings
 
 
 FILL = "type: sql.insert, table: items, values: {head: id}"

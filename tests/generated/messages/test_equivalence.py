@@ -127,13 +127,13 @@ async def test_mariadb(tmp_path):
 
 @pytest.mark.server
 @pytest.mark.parametrize(
-    ("rules", "unexplained", "rejected"), [("check", 1, 0), ("strict", 0, 1), ("trust", 0, 0)]
+    ("rules", "unexplained", "rejected"), [("", 0, 1), ("strict", 0, 1), ("trust", 0, 0)]
 )
 async def test_a_batch_reports_a_row_that_survives_its_deletion(
     tmp_path, rules, unexplained, rejected
 ):
     steps = streams.steps_of("when", "t")
-    steps[1]["table_rules"] = rules
+    steps[1] |= {"table_rules": rules} if rules else {}
     # Row 3 is missing at its deletion, and stored afterwards.
     messages = messages_of([put(1), delete(1), delete(2), delete(3), put(3)])
     async with postgresql_server.running() as server:

@@ -338,6 +338,10 @@ KEEPS, PARTIAL, VALUES = (
             {"steps": [{"id": "t", "type": "try", "each": False}]},
         ),
         (
+            {"steps": [{"id": "a", "type": "sql.insert", "table_rules": "check"}]},
+            {"steps": [{"id": "a", "type": "sql.insert"}]},
+        ),
+        (
             {"accept_warnings": ["unchecked_response"], "steps": [POST]},
             {"steps": [POST | {"error_if": "false"}]},
         ),

@@ -43,7 +43,7 @@ class TableAction(NamedTuple):
     time_rules: TimeRules
     exactly_once: bool
     match: tuple[str, ...]
-    table_rules: str = "check"
+    table_rules: str = ""
     deletes: bool = False
 
 

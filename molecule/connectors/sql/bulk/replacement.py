@@ -192,7 +192,7 @@ class Replacement:
                 return last
 
     async def check_stored(self, *, is_whole_table: bool) -> None:
-        """Warn or raise `StepError` if the table lacks new rows."""
+        """Raise `StepError` if the table lacks new rows."""
         receipt, references = self.receipt, self._references
         expected = self.inserted - (receipt.skipped if receipt else 0)
         missing = expected - receipt.accepted if receipt else 0
@@ -200,11 +200,8 @@ class Replacement:
         is_doubtful = references.may_intercept and (missing or receipt is None)
         if is_whole_table and (is_doubtful or self._refers_to_itself):
             missing = expected - await outcome.count_rows(self._writer, None)
-        # Only the rows that the insert has not counted can be the work of a trigger.
-        if self._refers_to_itself and missing > self._writer.counts.uncounted:
-            raise outcome.discarded(self._writer, missing)
         if missing > 0:
-            await outcome.report_discarded(self._writer, references, missing)
+            raise outcome.discarded(self._writer, missing)
 
     @property
     def _refers_to_itself(self) -> bool:

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from molecule.component.contract import CallContext
 from molecule.connector_base.sql.statement import Statement
 from molecule.connector_base.support.pools import callers
+from molecule.connectors.sql import table_rules
 from molecule.connectors.sql.bulk import effect_ledger
 from molecule.connectors.sql.bulk.postgresql import description
 from molecule.connectors.sql.bulk.postgresql.writes import WITHOUT_RESULT
@@ -306,7 +307,9 @@ class _Write:
                 raise OutdatedError
             counts = WriteCounts()
             counts.add(1, count)
-            return Written(counts.receipt(1, plan.interception, may_skip=plan.may_skip), count)
+            receipt = counts.receipt(1, plan.interception, may_skip=plan.may_skip)
+            # The general path reports a discarded row.
+            return None if table_rules.refuses("", receipt) else Written(receipt, count)
 
         return await session.in_transaction(write)
 

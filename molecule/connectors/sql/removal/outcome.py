@@ -98,11 +98,15 @@ async def is_blocked(
     """Return whether a deletion has certainly not even marked the rows that it has left."""
     if writes_before is not None:
         return await count_trigger_writes(writer) == writes_before
+    is_table = await _is_postgresql_table(writer)
+    return is_table and not await count_rows(writer, keys, f"{also} AND age(xmin) <= 0")
+
+
+async def _is_postgresql_table(writer: TableWriter) -> bool:
     if not isinstance(writer.dialect, Postgresql):
         return False
     table = tables.quoted_table(writer.connection, writer.table)
-    is_table = (await writer.connection.exec_driver_sql(_IS_TABLE, [(table,)])).scalar()
-    return bool(is_table) and not await count_rows(writer, keys, f"{also} AND age(xmin) <= 0")
+    return bool((await writer.connection.exec_driver_sql(_IS_TABLE, [(table,)])).scalar())
 
 
 async def count_kept(
@@ -115,6 +119,8 @@ async def count_kept(
     # A newer version also stays, and a trigger that marks rows as deleted is a common design.
     if writer.version:
         return 0
+    if rules != "strict" and await _is_postgresql_table(writer):
+        return await count_rows(writer, keys, "age(xmin) > 0")
     return count if rules == "strict" or await is_blocked(writer, keys, writes_before) else 0
 
 
@@ -150,14 +156,6 @@ def report_kept(
 def warn_kept(writer: TableWriter) -> None:
     """Warn of deleted rows that are still there, as after a soft delete."""
     time_rules.warn(f"warning: a trigger or rule has kept old rows of {writer.table}")
-
-
-async def report_discarded(writer: TableWriter, references: References, count: int) -> None:
-    """Warn of new rows that a trigger may have merged with others, or raise `StepError`."""
-    is_emptied = references.may_intercept and not await count_rows(writer, None)
-    if references.is_strict or is_emptied:
-        raise discarded(writer, count)
-    time_rules.warn(f"warning: a trigger or rule has discarded {count} new rows of {writer.table}")
 
 
 def unchanged(writer: TableWriter, problem: str) -> StepError:

@@ -209,7 +209,7 @@ class PlanTransaction:
         if writer.interception.hides_counts and removal.references.may_intercept:
             missing = count - await outcome.count_rows(writer, None)
             if missing > 0:
-                await outcome.report_discarded(writer, removal.references, missing)
+                raise outcome.discarded(writer, missing)
 
     async def _removal(self, table: Structure) -> Removal:
         writer = self._sender(self.name, table, ()).write.writer

@@ -658,6 +658,10 @@ EXPLANATIONS: Final[Mapping[str, tuple[str, str]]] = {
         "a SQL Server procedure caught an error, and could not continue its transaction",
         "call it outside a `transaction` block, or start it with SET XACT_ABORT OFF",
     ),
+    "discarded": (
+        "a trigger, rule or row-level security policy has skipped the row",
+        "correct the row or the table, or set `table_rules: trust` if that is intended",
+    ),
     "return_status": (
         "a stored procedure returned a status other than 0",
         "look the status up in the procedure's documentation, and fix the document",
