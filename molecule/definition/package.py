@@ -429,26 +429,10 @@ class _Builder:
             elif (definition := self.process(file)) is not None:
                 built += 1
                 files = self.files_used(definition)
-                self._warn_about_databases(definition, environment)
                 record = BuildRecord.of(definition, files, self.warnings[warned:])
                 record.table_writes = shared_tables.of_process(definition, self.parsed[file].root)
                 record.digest = inputs.digest(record)
                 yield file, record, definition
-
-    def _warn_about_databases(
-        self, definition: ProcessDefinition, environment: Environment
-    ) -> None:
-        from molecule.definition.authoring import database_mistakes
-
-        warnings = {
-            warning: None
-            for name, warning in database_mistakes.on_sql_server(definition)
-            for _, settings in self._connection_settings(name, environment)
-            if (url := settings.items.get("url"))
-            and url.text.startswith(database_mistakes.SQL_SERVER)
-        }
-        file = definition.file
-        self.warnings += self._unaccepted(warnings, file, self.parsed[file].root)
 
     def _check_repository(
         self, environment: Environment, records: Mapping[str, BuildRecord]

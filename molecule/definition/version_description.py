@@ -19,7 +19,6 @@ from molecule.component.spec import ConnectorSpec, FieldKind
 from molecule.config import Limits
 from molecule.definition import package as packages
 from molecule.definition.analysis.record_safety import guarantees, key_names
-from molecule.definition.authoring import database_mistakes
 from molecule.definition.imported import packaging
 from molecule.definition.process import accepted_warnings
 from molecule.definition.process.model import ProcessDefinition, StepNode
@@ -140,7 +139,7 @@ def coded_warnings(package: bytes, registry: Registry, limits: Limits) -> dict[s
     """Describe the coded `warnings` that a version does not accept, and what its `steps` accept.
 
     The steps are keyed by path, and the empty path stands for the whole process. `table_writes` and
-    `key_names` are compared with other processes, and `on_sql_server` depend on a connection.
+    `key_names` are compared with other processes.
     """
     content = packages.contents(package)
     files = _encode_files(content["files"])
@@ -165,16 +164,7 @@ def coded_warnings(package: bytes, registry: Registry, limits: Limits) -> dict[s
         for warning in process.warnings
         if warning.code
     }
-    on_sql_server = []
-    for process in parsed.values():
-        definition, root = process.definition, process.root
-        on_sql_server += [
-            (connection, asdict(warning), accepted_warnings.step_of(warning, definition, root))
-            for connection, warning in database_mistakes.on_sql_server(definition)
-            if not accepted_warnings.is_accepted(warning, root)
-        ]
     return {
-        "on_sql_server": on_sql_server,
         "warnings": [{"finding": asdict(each), "step": step} for each, step in warnings.items()],
         "steps": steps | {"": at("", content["file"], 1, 1)},
         "writes": list(_writes(main.definition)) if main else [],

@@ -474,6 +474,13 @@ SETTINGS: Final = (
     Setting(
         "table_rules", _of("sql", "delete", "insert", "upsert"), respelled={"check": lambda _: None}
     ),
+    Setting(
+        "return_status",
+        ("sql.call",),
+        respelled={"warn": lambda _: None},
+        caution="a return status other than 0 now fails; if it is a count or an ID, set "
+        "`return_status: output`",
+    ),
     Setting("row_lists", _of("sql", "insert", "upsert")),
     Setting("outdated_writes", _OPTIONS),
     Setting(

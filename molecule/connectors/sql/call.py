@@ -73,11 +73,9 @@ _NAME_PARTS_MAX: Final = 2
             ),
             "return_status": Field.choice(
                 "What a SQL Server procedure's return status other than 0 does. `fail` fails the "
-                "document. `warn` adds a warning, and with `results: all` the field "
-                "`return_status`, but fails if the procedure has rolled back. `output` always adds "
-                "that field to each row.",
-                ("warn", "fail", "output"),
-                default="warn",
+                "document. `output` adds the field `return_status` to each row.",
+                ("fail", "output"),
+                default="fail",
             ),
             "atomic": ATOMIC,
             "exactly_once": EXACTLY_ONCE,
@@ -89,7 +87,7 @@ _NAME_PARTS_MAX: Final = 2
             "transient.definite: lock timeout, pool exhausted, or timeout before the "
             "commit. transient.unknown: timeout during the commit, or any failure after a "
             "procedure may have committed. data: invalid value, constraint violation, unknown "
-            "parameter, a return status with `return_status: fail`, or not exactly one row with "
+            "parameter, a return status other than 0, or not exactly one row with "
             "`rows: one`. permanent: routine not found, or more than `rows_max` rows."
         ),
         across_failover=(
@@ -134,8 +132,6 @@ class SqlCall(CoreCapabilities, standard=True):
         self._exactly_once = config.boolean("exactly_once")
         self._is_atomic = config.boolean("atomic")
         self._return_status = config.text("return_status")
-        fix = "set `return_status` to `fail`, or to `output` if the status is a count or an ID"
-        self.unchecked_procedure = fix if self._return_status == "warn" else ""
         self.effect = Effect.IDEMPOTENT if self._exactly_once else Effect.ONCE
         check_routine_name(self._routine)
         for name in self._parameters.items:
@@ -186,7 +182,7 @@ class SqlCall(CoreCapabilities, standard=True):
                 return Reply(shape_output(stored or [], self._rows), "already done", types=types)
             parameters = client.dialect.marked_parameters(request.body, request.types)
             returned = await client.dialect.call(connection, self._routine, parameters)
-            self._check_status(returned, run.routine)
+            self._check_status(returned)
             run.routine.has_returned = True
             rows, left_out = await self._read(client, connection, returned)
             listed, types = self._with_status(rows, returned.status), rows.shared_types()
@@ -195,21 +191,18 @@ class SqlCall(CoreCapabilities, standard=True):
         note = f"; {left_out} later results are output only with `results: all`" if left_out else ""
         return Reply(values, f"{len(rows)} rows{note}", types=types)
 
-    def _check_status(self, returned: RoutineResults, routine: RoutineCall) -> None:
+    def _check_status(self, returned: RoutineResults) -> None:
         if not returned.status or self._return_status == "output":
             return
         message = f"{self._routine} returned the status {returned.status}"
         if returned.has_rolled_back:
             message += " after a rollback"
-        elif self._return_status == "warn" and routine.may_catch_errors:
-            message += " after it caught an error; to accept that, set `return_status: output`"
-        elif self._return_status == "warn":  # Some procedures return a count or an ID.
-            time_rules.warn(f"warning: {message}; set `return_status` to `fail` or `output`")
-            return
+        else:
+            message += "; if that is a count or an ID, set `return_status: output`"
         raise StepError(message, error_class=ErrorClass.DATA, error_code="return_status")
 
     def _with_status(self, rows: TypedRows, status: int | None) -> list[dict[str, Any]]:
-        if self._return_status == "output" or (status and self._outputs_all):
+        if self._return_status == "output":
             return [row | {"return_status": status} for row in list(rows) or [{}]]
         return list(rows)
 

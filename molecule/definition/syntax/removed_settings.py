@@ -47,6 +47,7 @@ _VALUES: Final = {
     "if_duplicate": ("warn", "write `skip`"),
     "missing_fields": ("warn", "delete the line, and list optional fields in `optional_fields`"),
     "protect": ("declared", "delete the line, and set `effect: pure` on a request that only reads"),
+    "return_status": ("warn", "write `output` if the status is a count or an ID, or else `fail`"),
     "rounding": ("warn", "write `allow`"),
     "shape": (
         "auto",
@@ -95,6 +96,9 @@ WARNING_CODES: Final = {
     "returned_file": "delete the code, and set `if_same_name: newest` on the trigger",
     "shared_catch": "delete the code, and set `each: false` if the `try` must catch all or nothing",
     "shared_session": "delete the code, because runs that rely on a session now take turns",
+    "unchecked_procedure": (
+        "delete the code, and set `return_status: output` if the status is a count or an ID"
+    ),
     "unchecked_response": (
         'delete the code, and set `error_if: "false"` if a response with `ok: false` is no error'
     ),

@@ -31,7 +31,6 @@ class WarningCode(StrEnum):
     SHARED_PREFIX = auto()
     SHARED_TABLE = auto()
     SKIPPED_REPLACEMENT = auto()
-    UNCHECKED_PROCEDURE = auto()
     UNCHECKED_ROW_COUNT = auto()
     UNFINISHED_WRITES = auto()
     UNSTABLE_VERSION = auto()

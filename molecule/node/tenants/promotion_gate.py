@@ -149,13 +149,13 @@ class PromotionGate:
                 {item.process for item in content.processes},
             )
         current = await self._sources.settings(environment)
-        if is_strict(settings := proposal.settings if content.changes_settings else current):
+        if is_strict(proposal.settings if content.changes_settings else current):
             changed = {item.process: b"" for item in content.processes if not item.version}
             for item in content.new_versions:
                 changed[item.process] = await self._package(proposal, item)
             packages = {item.process: changed.pop(item.process) for item in versions}
             await strict_environments.require_accepted(
-                self._state(), self._sources, environment, packages, changed, settings=settings
+                self._state(), self._sources, environment, packages, changed
             )
 
     async def _check(

@@ -7,10 +7,9 @@ from collections.abc import Collection, Mapping
 from typing import Final, NamedTuple
 
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.definition.authoring.database_mistakes import SQL_SERVER
 from molecule.definition.process import accepted_warnings
 from molecule.definition.resources import shared_tables
-from molecule.definition.resources.environment_codec import decode, is_strict
+from molecule.definition.resources.environment_codec import is_strict
 from molecule.definition.resources.shared_tables import TableWrite
 from molecule.definition.syntax.warning_codes import WarningCode
 from molecule.model.errors import Finding, InvalidProcess
@@ -36,15 +35,13 @@ async def require_accepted(
     environment: str,
     packages: Mapping[str, bytes],
     changed: Mapping[str, bytes],
-    *,
-    settings: bytes,
 ) -> None:
     """Raise `InvalidProcess` with the coded warnings that `packages` do not accept.
 
     `changed` has the other versions that the same deployment activates, and empty bytes for each
-    process that it deletes. Both are keyed by process. All would run with `settings`.
+    process that it deletes. Both are keyed by process.
     """
-    found = await _find(state, sources, environment, packages, changed, settings=settings)
+    found = await _find(state, sources, environment, packages, changed)
     refusals = {
         accepted_warnings.refusal(warning, step, environment): None
         for warnings in found.values()
@@ -60,8 +57,6 @@ async def _find(
     environment: str,
     packages: Mapping[str, bytes],
     changed: Mapping[str, bytes],
-    *,
-    settings: bytes,
 ) -> dict[str, list[tuple[Finding, str]]]:
     """Return each package's warnings with their steps, also those due to another process."""
     found: dict[str, list[tuple[Finding, str]]] = {}
@@ -69,11 +64,6 @@ async def _find(
     for process, package in packages.items():
         described = await sources.coded_warnings(package)
         found[process] = [(Finding(**x["finding"]), x["step"]) for x in described["warnings"]]
-        found[process] += [
-            (Finding(**finding), step)
-            for connection, finding, step in described["on_sql_server"]
-            if _is_sql_server(settings, connection)
-        ]
         writes[process] = [TableWrite(*each) for each in described["table_writes"]]
     connections = {write.connection for own in writes.values() for write in own}
     others = {name: each for name, each in changed.items() if each and connections}
@@ -102,14 +92,6 @@ async def _find(
 
 async def _table_writes(sources: SourceQueries, package: bytes) -> list[TableWrite]:
     return [TableWrite(*each) for each in (await sources.coded_warnings(package))["table_writes"]]
-
-
-def _is_sql_server(settings: bytes, connection: str) -> bool:
-    """Return whether a connection leads to SQL Server in the environment or at any of its sites."""
-    environment = decode(settings)
-    of_sites = (one.get("connections", {}) for one in environment.sites.values())
-    urls = (one.get(connection, {}).get("url") for one in (environment.connections, *of_sites))
-    return any(str(url).startswith(SQL_SERVER) for url in urls)
 
 
 async def of_version(sources: SourceQueries, package: bytes) -> list[Finding]:
@@ -160,9 +142,7 @@ async def tolerated(
         for each in state.deployed_in(environment)
         if each.process not in replaced and visibility.includes(environment, each.process)
     }
-    found = await _find(
-        state, sources, environment, packages, dict.fromkeys(replaced, b""), settings=settings
-    )
+    found = await _find(state, sources, environment, packages, dict.fromkeys(replaced, b""))
     return [
         f"{process} keeps running, but {environment} is strict and will refuse its next version "
         f"unless that fixes or accepts these warnings: {', '.join(codes)}"

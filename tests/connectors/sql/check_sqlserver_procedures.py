@@ -49,6 +49,13 @@ async def test_a_status_is_output_or_undoes_the_call(target):
     assert await target.ids() == [2]
 
 
+async def test_a_status_undoes_a_statement(target):
+    async with procedure(target, f"{INSERT} RETURN @n;"):
+        config = "type: sql.execute, statement: 'EXEC book :id, :n', parameters: {id: id, n: n}"
+        outcome = await target.load(config, [{"id": 1, "n": 4711}, {"id": 2, "n": 0}]).outcome()
+    assert (outcome.state, await target.ids()) == ("FAILED", [2])
+
+
 async def test_a_procedure_that_rolls_back_reports_its_status(target):
     body = (
         f"BEGIN TRY BEGIN TRANSACTION; INSERT INTO t (id) VALUES (0); {INSERT} COMMIT; END TRY "

@@ -186,7 +186,7 @@ async def test_a_port_that_leads_to_another_instance_is_refused(server):
 async def test_the_return_status_is_output_or_fails_the_step(server, client):
     server.script["[t]"] = [("rows", ["id"], [[1]]), ("rows", ["molecule_status"], [[4711]])]
     async with refused("status 4711"):
-        await step(client, "call", {}, routine="t", return_status="fail")
+        await step(client, "call", {}, routine="t")
     assert len(server.containing("<commit>")) == len(server.containing("SET LANGUAGE"))
     output = await step(client, "call", {}, routine="t", return_status="output")
     assert output == [{"id": 1, "return_status": 4711}]
@@ -224,7 +224,7 @@ async def test_a_procedure_can_handle_its_own_error(server, client, setting):
 
 async def test_a_status_after_a_caught_error_commits_nothing(server, client):
     catch_an_error(server, [status(2627)])
-    async with refused("status 2627 after it caught an error", ErrorClass.DATA):
+    async with refused("status 2627", ErrorClass.DATA):
         await call_once(client, {}, routine="t")
     assert commits(server) == 0
 
@@ -246,10 +246,23 @@ async def test_a_block_is_not_continued_after_a_caught_error_has_undone_it(serve
     assert (len(server.containing("[t]")), commits(server)) == (1, 0)
 
 
-async def test_a_procedure_that_returns_an_id_still_commits(server, client):
-    server.script["[t]"] = [status(4711)]
-    reply = await performed(client, "{type: sql.call, connection: c, routine: t}", {})
-    assert ("warning: t returned the status 4711" in reply.detail, commits(server)) == (True, 1)
+@pytest.mark.parametrize(
+    ("statement", "is_checked"),
+    [
+        ("/* a */ exec book :n -- b", True),
+        ("EXECUTE [book] @n = :n;", True),
+        ("EXEC('SELECT ' + :n)", False),
+        ("UPDATE book SET n = :n", False),
+    ],
+)
+async def test_a_statement_checks_the_status_of_its_procedure(
+    server, client, statement, is_checked
+):
+    await step(client, "execute", {"n": 1}, statement=statement, parameters={"n": "n"})
+    sent = " ".join(sql for sql, _ in server.received)
+    assert (
+        "EXEC @molecule_status = " in sent and "; IF @molecule_status <> 0" in sent
+    ) is is_checked
 
 
 async def test_a_status_after_a_rollback_is_a_failure(server, client):

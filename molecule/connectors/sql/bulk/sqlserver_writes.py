@@ -3,12 +3,15 @@
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
 
+from molecule.connector_base.sql.statement import Statement
 from molecule.connectors.sql.bulk.table_rows import TableRows
 from molecule.connectors.sql.bulk.table_writer import TableWriter
 from molecule.connectors.sql.dialects.base import no_returned_row, statement_error
 from molecule.connectors.sql.dialects.first_rows import FirstRows
+from molecule.connectors.sql.dialects.sqlserver import routines
 from molecule.connectors.sql.dialects.sqlserver.catalog import TableFacts
 from molecule.connectors.sql.dialects.sqlserver.write_batches import Row, WriteBatch
+from molecule.data.rows.row_batches import Rows
 
 _PARAMETERS_MAX: Final = 2_000
 """The server accepts 2,100, including those that the driver adds."""
@@ -42,6 +45,10 @@ class SqlServerWriter(TableWriter):
         for part in _parts(keys.mappings(), len(keys.columns)):
             batch = self._batch()
             await self._count_each(batch, batch.delete_each(part))
+
+    async def execute(self, statement: Statement, rows: Rows) -> None:
+        """Run a statement for each row of parameters. A procedure must return the status 0."""
+        await super().execute(routines.with_status_check(statement), rows)
 
     async def _insert_and_fetch(self, row: Row, returned: Mapping[str, str]) -> FirstRows:
         facts = self._facts

@@ -202,14 +202,13 @@ class VersionActions:
             await shared_key_names.require_own(
                 self._state(), self._sources, activation.environment, new, new
             )
-        if is_new and is_strict(settings := await self._sources.settings(activation.environment)):
+        if is_new and is_strict(await self._sources.settings(activation.environment)):
             await strict_environments.require_accepted(
                 self._state(),
                 self._sources,
                 activation.environment,
                 {activation.version.process: package},
                 {},
-                settings=settings,
             )
         version, is_on = activation.version, activation.trigger_on
         is_on = (active is not None and active.trigger_on) if is_on is None else is_on

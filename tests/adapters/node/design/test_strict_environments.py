@@ -53,29 +53,6 @@ async def node(tmp_path):
         yield Node(working)
 
 
-async def test_a_return_status_is_required_where_the_connection_leads_to_sql_server(node):
-    def files(environment, url, setting=""):
-        step = f"{{id: book, type: sql.call, connection: db, routine: book, {setting}}}"
-        return {
-            PROCESS: f"molecule: 2\nprocess: job\nsteps: [{step}]",
-            "connections/db.yaml": "{connection: db, connector: sql}",
-            f"environments/{environment}.yaml": (
-                f"environment: {environment}\nstrict: true\nconnections: {{db: {{url: '{url}'}}}}"
-            ),
-        }
-
-    url = "sqlserver://u@127.0.0.1/erp"
-    await node.api(APPLY, {"files": files("prod", url, "return_status: fail")})
-    await node.api("POST apply?environment=dev", {"files": files("dev", "sqlite:////srv/a.db")})
-    for request, body in (
-        ("POST processes/job/promote", {"environment": "prod", "from_environment": "dev"}),
-        (APPLY, {"files": files("prod", url)}),
-    ):
-        (finding,) = (await node.api(request, body, status=422))["findings"]
-        assert "`accept_warnings: [unchecked_procedure]` to step book" in finding["hint"]
-    await node.api(APPLY, {"files": files("prod", url, "accept_warnings: [unchecked_procedure]")})
-
-
 async def test_every_path_refuses_until_the_file_accepts(node):
     await node.refused(APPLY, repository(RISKY))
     await node.api(APPLY, repository(SAFE))

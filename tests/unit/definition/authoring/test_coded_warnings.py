@@ -102,30 +102,6 @@ def test_a_risk_is_refused_until_it_is_fixed(trigger, steps, codes, fix):
     assert refusals(trigger, steps, fix) == set()
 
 
-@pytest.mark.parametrize(
-    ("url", "step", "is_refused"),
-    [
-        ("sqlserver://u@h/d", "type: sql.call, routine: book", True),
-        ("sqlserver://u@h/d", "type: sql.execute, statement: EXEC book", True),
-        ("sqlserver://u@h/d", "type: sql.call, routine: book, return_status: fail", False),
-        ("sqlserver://u@h/d", "type: sql.call, routine: book, return_status: output", False),
-        ("postgresql://u@h/d", "type: sql.call, routine: book", False),
-    ],
-)
-def test_a_procedure_on_sql_server_needs_a_meaning_for_its_status(url, step, is_refused):
-    files = SHARED | {
-        "environments/prod.yaml": SHARED["environments/prod.yaml"].replace(
-            "sqlite:////srv/a.db", url
-        ),
-        "processes/job.yaml": "molecule: 2\nprocess: job\n"
-        f"steps: [{{id: book, connection: db, {step}}}]",
-    }
-    result = lint({path: text.encode() for path, text in files.items()}, REGISTRY, Limits())
-    assert [each.code or each.what for each in result.faults] == [
-        "unchecked_procedure"
-    ] * is_refused
-
-
 @pytest.mark.parametrize("fix", [ONCE_PER, "accept_warnings: [missing_once_per]"])
 def test_a_called_process_is_checked_with_its_callers_source(fix):
     steps = [READ, "{id: run, type: call, process: part}"]

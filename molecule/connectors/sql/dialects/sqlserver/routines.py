@@ -2,8 +2,10 @@
 
 from collections.abc import Mapping
 from contextlib import suppress
+from itertools import islice
 from typing import TYPE_CHECKING, Any, Final
 
+from molecule.connector_base.sql.statement import Statement
 from molecule.connectors.sql.dialects.base import named_arguments, statement_error
 from molecule.connectors.sql.dialects.first_rows import Result
 from molecule.connectors.sql.dialects.routine_results import (
@@ -37,6 +39,13 @@ _GUARDED: Final = (
 """Stops a procedure at an error that it does not catch, also without XACT_ABORT.
 
 Error 266 follows a procedure's own ROLLBACK, and would hide the status that explains it.
+"""
+_CHECK_STATUS: Final = f"""
+    IF @{_STATUS} <> 0 BEGIN
+        DECLARE @molecule_message nvarchar(200) = CONCAT(N'the procedure returned the status ',
+            @{_STATUS}, N'. If that is a count or an ID, use sql.call with return_status');
+        THROW 50000, @molecule_message, 1;
+    END;
 """
 _MARK_TRANSACTION: Final = """
     DECLARE @depth int = @@TRANCOUNT, @id bigint = CURRENT_TRANSACTION_ID();
@@ -111,6 +120,18 @@ async def call(
         owner = "" if "." in routine else "[dbo]."
         query = f"SELECT {owner}{quoted_name}({placeholders}) AS [{name}]"
     return RoutineResults.of(await connection.execute(text(query), arguments))
+
+
+def with_status_check(statement: Statement) -> Statement:
+    """Return a process's own statement, which fails if it calls a procedure that reports so."""
+    if statement.text.first_keyword not in ("EXEC", "EXECUTE"):
+        return statement
+    keyword, *rest = islice(statement.text.tokens(), 3)
+    # These forms run a string, change the user, or assign the status themselves.
+    if {"(", "AS", "="}.intersection(token.text.upper() for token in rest):
+        return statement
+    call = f"EXEC @{_STATUS} = {statement.body[keyword.end :].lstrip()}"
+    return statement.rewritten(f"DECLARE @{_STATUS} int; {call}\n;{_CHECK_STATUS}")
 
 
 async def _run_procedure(
