@@ -190,7 +190,7 @@ async def test_a_views_trigger_must_at_least_mark_the_old_rows(db, marks):
 
 
 @only("postgres", "sqlite")
-@each_way
+@pytest.mark.parametrize("way", [REPLACE, SCOPED])
 async def test_a_trigger_that_discards_a_new_row_fails_a_replacement(db, way):
     await discard(db, "INSERT", "NEW.id = 4")
     assert "has discarded 1 of the new rows" in await replace(db, way)
