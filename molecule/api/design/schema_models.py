@@ -51,6 +51,7 @@ class TableColumn(Body):
     type: str
     nullable: bool = True
     key: bool = False
+    generated: bool = False
 
 
 class SchemaImportBody(Body):

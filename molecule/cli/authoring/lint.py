@@ -15,6 +15,7 @@ from molecule.definition.authoring import case_file_schema, schema_file_schema
 from molecule.definition.authoring.lint import LintResult
 from molecule.definition.authoring.lint import lint as look_at
 from molecule.definition.authoring.process_schema import process_schema
+from molecule.definition.imported.components import ImportedConnectors
 from molecule.model.errors import Finding
 
 
@@ -56,11 +57,21 @@ def schema(
         Literal["processes", "tests", "schemas"],
         Parameter(help="Kind of file to describe: processes (default), tests or schemas."),
     ] = "processes",
+    folder: Annotated[
+        Path,
+        Parameter(
+            name=["--folder", "-f"],
+            help="Repository whose connectors/ add steps. Default: the current folder.",
+        ),
+    ] = Path(),
 ) -> None:
     """Print the JSON Schema of process, test or schema files, for completion in editors."""
     others = {"tests": case_file_schema.schema, "schemas": schema_file_schema.schema}
-    json_schema = others[of]() if of in others else process_schema(discover())
-    output.show(json_schema, form="json")
+    if of in others:
+        output.show(others[of](), form="json")
+        return
+    files = repository_files.read(folder, needs_processes=False)
+    output.show(process_schema(ImportedConnectors.of(files, discover()).registry()), form="json")
 
 
 def format_findings(result: LintResult, folder: Path) -> Iterator[str]:

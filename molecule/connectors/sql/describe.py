@@ -1,5 +1,6 @@
 """The `sql.describe` operation, which lists the tables of a database or the columns of a table."""
 
+from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, Final
 
 from molecule.component.capabilities import CoreCapabilities
@@ -15,6 +16,7 @@ from molecule.model.effect import Effect
 
 if TYPE_CHECKING:
     from sqlalchemy import Connection
+    from sqlalchemy.types import TypeEngine
 
 OWN_TABLES: Final = frozenset({"molecule_effects", "molecule_answers", "molecule_locks"})
 
@@ -28,7 +30,8 @@ OWN_TABLES: Final = frozenset({"molecule_effects", "molecule_answers", "molecule
         fields={
             "table": Field.text(
                 "Table whose columns to list. The output is `{columns: [{name, type, nullable, "
-                "key}]}`, which is empty for a missing table. Without `table`, it is `{tables}`.",
+                "key}]}`, which is empty for a missing table. A column that the database always "
+                "computes also has `generated: true`. Without `table`, the output is `{tables}`.",
                 required=False,
             )
         },
@@ -100,7 +103,6 @@ def _tables(connection: "Connection") -> list[str]:
 
 def _columns(connection: "Connection", table: str) -> list[dict[str, Any]]:
     from sqlalchemy import exc, inspect
-    from sqlalchemy.types import NullType
 
     catalog = inspect(connection)
     schema, name = split_table_name(table)
@@ -112,11 +114,24 @@ def _columns(connection: "Connection", table: str) -> list[dict[str, Any]]:
     return [
         {
             "name": str(column["name"]),
-            "type": ""
-            if isinstance(column["type"], NullType)
-            else column["type"].compile(connection.dialect).lower(),
+            "type": _type_name(connection, column["type"]),
             "nullable": column["nullable"] and column["name"] not in key,
             "key": column["name"] in key,
         }
+        | ({"generated": True} if _is_generated(column) else {})
         for column in columns
     ]
+
+
+def _type_name(connection: "Connection", type_: "TypeEngine[Any]") -> str:
+    from sqlalchemy.types import NullType
+
+    name = "" if isinstance(type_, NullType) else type_.compile(connection.dialect).lower()
+    # Oracle's DATE has a time of day, unlike that of any other database.
+    return "timestamp(0)" if (connection.dialect.name, name) == ("oracle", "date") else name
+
+
+def _is_generated(column: Mapping[str, Any]) -> bool:
+    """Return whether the database refuses a value for the column."""
+    identity = column.get("identity")
+    return "computed" in column or (identity is not None and identity.get("always", True))

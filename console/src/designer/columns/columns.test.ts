@@ -82,6 +82,7 @@ test.each([
   ["integer", "", undefined],
   ["date", "", undefined],
   ["boolean", "", undefined],
+  ["timestamp(0)", "2027-01-05T09:30:00", undefined],
   ["integer", "x", "choose Number"],
   ["jsonb", { a: 1 }, undefined],
   ["text[]", ["a"], undefined],
@@ -98,6 +99,13 @@ test("the mapper suggests nothing for a field that the table lacks", () => {
   const root = withShape(leftover, writtenShape({}, COLUMNS)!);
   const links = suggestLinks(shapeOfSamples([{ sku: "A", name: "B" }]), root);
   expect(links).toEqual([{ source: ["sku"], target: ["sku"], isChosen: true }]);
+});
+
+test("the mapper suggests a generated column only if the step matches on it", () => {
+  const columns = COLUMNS.map((column) => ({ ...column, generated: column.name !== "qty" }));
+  const root = withShape(newTarget(""), writtenShape({ match: "sku" }, columns)!);
+  const links = suggestLinks(shapeOfSamples([{ sku: "A", cost: 1, qty: 2 }]), root);
+  expect(links.map(({ target }) => target)).toEqual([["sku"], ["qty"]]);
 });
 
 test("the mapper converts to an integer where the schema has one", () => {

@@ -17,6 +17,8 @@ export interface Column {
   nullable: boolean;
   /** Whether the column is part of the primary key. */
   key: boolean;
+  /** Whether the database always computes the value. */
+  generated?: boolean;
 }
 
 const STEP = "describe";

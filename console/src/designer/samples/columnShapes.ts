@@ -9,6 +9,7 @@ interface Column {
   type: string;
   nullable: boolean;
   key: boolean;
+  generated?: boolean;
 }
 
 const SELECT = /^\s*select\s+(?:distinct\s+)?(.+?)\s+from\s+([\w.]+)(.*)$/is;
@@ -54,7 +55,9 @@ export function writtenShape(step: Fields | undefined, columns: readonly Column[
   return record(
     columns.map((column) => ({
       ...columnField(column),
-      isRequired: match.includes(column.name) || (!column.nullable && !column.key),
+      isRequired:
+        match.includes(column.name) || (!column.nullable && !column.key && !column.generated),
+      ...(column.generated && !match.includes(column.name) && { isReadOnly: true }),
     })),
   );
 }

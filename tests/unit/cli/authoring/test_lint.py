@@ -2,9 +2,12 @@
 
 import json
 import os
+import shutil
 from pathlib import Path
 
+import jsonschema
 import pytest
+import yaml
 
 from molecule.cli import main
 from molecule.cli.authoring.scaffold import _TRIGGERS
@@ -65,6 +68,25 @@ def test_the_schema_is_json(capsys: pytest.CaptureFixture[str]) -> None:
     assert (
         "map"
         in json.loads(capsys.readouterr().out)["definitions"]["step"]["properties"]["type"]["enum"]
+    )
+
+
+def test_the_schema_has_the_steps_of_profiles_and_imports(
+    folder: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    sample = Path(__file__).parents[3] / "upgrade/sample"
+    shutil.copytree(sample / "connectors", folder / "connectors")
+    assert main.main(["process", "schema"]) == 0
+    schema = json.loads(capsys.readouterr().out)
+    types = schema["definitions"]["step"]["properties"]["type"]["enum"]
+    assert {"erp", "orders", "shop"} <= {one.partition(".")[0] for one in types}
+    texts = [path.read_text() for path in (sample / "processes").glob("*.yaml")]
+    steps = [step for text in texts for step in yaml.safe_load(text)["steps"]]
+    imported = [one for one in steps if one["type"].startswith(("erp.", "orders.", "shop."))]
+    validator = jsonschema.Draft7Validator(schema)
+    assert validator.is_valid({"molecule": 2, "process": "p", "steps": imported})
+    assert not validator.is_valid(
+        {"molecule": 2, "process": "p", "steps": [imported[0] | {"x": 1}]}
     )
 
 
