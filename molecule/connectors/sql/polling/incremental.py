@@ -128,7 +128,7 @@ class IncrementalLoad:
         self._saved = SavedCursor(step, values, call)
         self._settings = [cursor.column, cursor.since]
         self._column = cursor.column
-        self._fingerprint = ""
+        self._fingerprint = cursor.statement.fingerprint()
         self._now_ms = time.time_ns() // 1_000_000
         self._lower_bound: str | None = None
         self._highest: str | None = None
@@ -153,7 +153,7 @@ class IncrementalLoad:
         bound = cursor.since
         saved = await self._saved.read()
         self._fingerprint = sql_cursors.fingerprint(
-            saved, cursor.statement.source, cursor.statement.fingerprint()
+            saved, cursor.statement.source, self._fingerprint
         )
         state = sql_cursors.upgraded(
             saved,
