@@ -175,6 +175,10 @@ class Proposes(Protocol):
 class MayMissPages(Protocol):
     """A step that sends one request for what may be a paged list."""
 
+    def require_all_pages(self, type_: str) -> None:
+        """Fail on a response that may be only the first page, if the operation has pages."""
+        ...
+
     def paging_advice(self, type_: str) -> str:
         """Return how to read all pages, or "" if the step is no list or chooses its page."""
         ...

@@ -83,7 +83,7 @@ _Page = dict[str, Any]
 """The request for one page, with the `pages`, `items`, `bytes` and other `progress` before it."""
 _NEXT_ADVICE: Final = {
     "none": "set `by` and `next`",
-    "link": "it has no `Link` header, so set `by` and `next`, or `more: false` for one page",
+    "link": "it has no `Link` header, so set `by` as the API pages, or `more: false` for one page",
     "next": "check `next`, or set `more` if you want only a part",
     "cursor": "check `next` and `parameter`, or set `more` if you want only a part",
 }
@@ -92,7 +92,8 @@ PAGING_FIELDS: Final = {
         "How to find the next page. `link` follows the `Link` header. `next` "
         "follows the URL that the `next` expression returns. `cursor` sends that "
         "expression's result in `parameter`. `page` increments that parameter, and "
-        "`offset` advances it by the number of items, until a page is empty.",
+        "`offset` advances it by the number of items, until a page is empty. If this is not "
+        "set, the first page must have a `Link` header or show that it is the last.",
         ("link", "next", "cursor", "page", "offset"),
         default="link",
     ),
@@ -410,6 +411,9 @@ class PageRules:
             total_advice="check `by`, `first` and the sort order, narrow the query if the server "
             "limits it, or set `total: false` if that number is no count or you want only a part",
         )
+        self._assumes_link = config.is_omitted("by") and not (
+            self._more or self.rules.has_declared_total
+        )
         self._assumes_first = self.by == "page" and not config.has("first")
         self._skips_pages = self.by == "page" and self._first > 1
         """Whether the list starts after an unknown number of items, so that no total applies."""
@@ -483,6 +487,9 @@ class PageRules:
         is_absent = position is NOTHING and items and not progress.pages and flag is not False
         if sign is None and is_absent and self._next and _is_field(self._next):
             sign = evidence.instead_of(self._next.source.strip())
+        is_only_page = self._assumes_link and items and not (following or progress.pages)
+        if sign is None and is_only_page and not evidence.shows_end(len(items)):
+            sign = Sign("`by` is not set, and nothing marks the end", Certainty.LIKELY)
         facts = Page(
             size=len(items),
             has_next=self.rules.is_counted or following is not None,

@@ -1,7 +1,7 @@
 """Run an imported OpenAPI operation with the code of `http.request` or `http.paginate`."""
 
 import json
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import cache
 from typing import Any, Final
@@ -13,6 +13,8 @@ from molecule.component.registry import spec_of
 from molecule.component.spec import Field, Spec
 from molecule.connector_base.http import idempotency_keys, incremental
 from molecule.connector_base.http.connector import SAFE_METHODS, Http
+from molecule.connector_base.http.lists import first_pages
+from molecule.connector_base.http.lists.completeness import incomplete_list
 from molecule.connector_base.http.responses import body_errors, item_results
 from molecule.connectors.http.paginate import HttpPaginate
 from molecule.connectors.http.request import HttpRequest
@@ -157,6 +159,8 @@ class _Call(HttpRequest, standard=True):
     """Sends one request."""
 
     path_settings = None  # Any input may be a part of the path.
+    _next_path: Sequence[str] = ()
+    _advice = ""
 
     def __init__(
         self, api: Api, operation: ApiOperation, config: Config, values: dict[str, Any]
@@ -178,6 +182,36 @@ class _Call(HttpRequest, standard=True):
         self.relies_on_effect_key = is_keyed and self._method in ("POST", "PATCH")
         if self.effect is Effect.PURE:
             self.default_output = "replace"
+
+    def require_all_pages(self, type_: str) -> None:
+        """Fail on a response that may be only the first page, if the operation has pages."""
+        api, operation, _ = self._imported
+        proposal = proposals.of(type_.partition(".")[2], api, operation)
+        has_pages = proposal.paging or proposals.position_parameters(api, operation)
+        if has_pages and (self.effect is Effect.PURE or proposal.only_reads):
+            following = proposal.paging.get("next", "").replace("`", "")
+            self._next_path = following.split(".") if following and "[" not in following else []
+            self._advice = self.paging_advice(type_)
+            self.require_last_page()
+
+    def require_last_page(self) -> None:
+        """Fail if the response's list continues, unless the step asks for a certain page."""
+        api, operation, config = self._imported
+        paging = operation.binding.get("paging") or proposals.paging(api, operation)
+        positions = {*proposals.position_parameters(api, operation), paging.get("parameter", "")}
+        is_single = config.has("paginate") and config.text("paginate") == _ONE_PAGE
+        if not (
+            is_single or config.in_verify or any(_sets(operation, config, x) for x in positions)
+        ):
+            super().require_last_page()
+
+    def _check_last_page(self, body: Any, headers: Mapping[str, str], target: str) -> None:
+        # A step that sets a limit has no advice, and fails only on a sign of further items.
+        if sign := first_pages.sign_of_more(
+            body, headers, target, next_path=self._next_path, needs_end=bool(self._advice)
+        ):
+            advice = self._advice or "set `paginate`, or `paginate: none` if one page is enough"
+            raise incomplete_list(f"the response is only one page ({sign}); {advice}")
 
     def paging_advice(self, type_: str) -> str:
         """Return how to read all pages, or "" if the step is no list or chooses its page."""

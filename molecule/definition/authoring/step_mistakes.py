@@ -43,7 +43,7 @@ def warn(definition: ProcessDefinition, root: YamlNode, findings: Findings) -> N
         if isinstance(step.component, MayMissPages) and (
             advice := step.component.paging_advice(step.type)
         ):
-            # Names are no evidence, so a strict environment must not refuse the process.
+            # Names are no evidence, so the response decides whether the step fails.
             what = f"{step.type} seems to return a list in pages, and only the first one is read"
             findings.suggest(position, where, what, advice)
         for name, declared in step.spec.fields.items():

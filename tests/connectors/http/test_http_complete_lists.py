@@ -112,6 +112,16 @@ async def test_a_limit_of_the_author_applies(api, fields, expected):
     assert await read(api, **fields) == expected
 
 
+async def test_without_by_the_first_page_must_show_that_it_is_the_last(api):
+    api.fields = set()
+    with pytest.raises(StepError, match="`by` is not set"):
+        await read(api)
+    assert await read(api, by="link") == await read(api, more="false") == rows(10)
+    api.rows = rows(7)
+    for api.fields in ({"has_more"}, {"total"}, {"paging"}):
+        assert await read(api) == rows(7)
+
+
 async def test_a_moving_total_is_no_error(api):
     api.before = {2: lambda: api.rows.insert(0, {"id": -1})}
     assert await read(api, by="offset", total="total") == rows(50)

@@ -12,6 +12,7 @@ from molecule.definition.authoring.lint import lint
 from molecule.definition.imported import confirmations, connector_file, file_writer
 from molecule.definition.imported.components import ImportedConnectors
 from molecule.model.effect import Effect
+from molecule.model.errors import StepError
 from molecule.sdk.testing.builders import (
     installed_components,
     make_call,
@@ -236,7 +237,10 @@ def test_a_post_is_proposed_as_a_read_by_its_name(name, body, only_reads):
 
 async def test_a_list_is_paged_only_after_confirmation(server):
     first_page = [{"orders": ROWS[:2], "cursor": "2"}]
-    assert await outputs(server, "type: shop.listOrders", imported().file) == first_page
+    assert (
+        await outputs(server, "type: shop.listOrders, paginate: none", imported().file)
+        == first_page
+    )
     file = imported("list*").file
     assert await outputs(server, "type: shop.listOrders, paginate: none", file) == first_page
     assert await outputs(server, "type: shop.listOrders, cursor: '4'", file) == [
@@ -245,6 +249,37 @@ async def test_a_list_is_paged_only_after_confirmation(server):
     server.seen.clear()
     assert await outputs(server, "type: shop.listOrders, limit: 2", file) == ROWS
     assert [one.get("cursor") for one in server.seen] == [None, "2", "4"]
+
+
+@pytest.mark.parametrize(
+    ("step", "advice"),
+    [
+        ("type: shop.listOrders", "add `paginate: cursor"),
+        ("type: shop.listOrders, limit: 2", "`paginate: none`"),
+        ("type: shop.searchOrders, body: {q: a}, output: replace", "--confirm searchOrders"),
+    ],
+)
+async def test_a_step_that_would_read_only_the_first_page_fails(server, step, advice):
+    with pytest.raises(StepError, match=f"`cursor` names a next page.*{advice}"):
+        await outputs(server, step, imported().file)
+    server.answer = lambda *_: {"orders": ROWS}
+    assert await outputs(server, step, imported().file) == [{"orders": ROWS}]
+
+
+async def test_numbered_pages_must_show_their_end(server):
+    text = description({"/things": {"get": operation("list", LIST, {"page": NUMBER})}})
+    file, server.answer = shop.imported(text).file, lambda *_: ROWS
+    with pytest.raises(StepError, match="nothing marks the end"):
+        await outputs(server, "type: shop.list", file)
+    for own in ("page: 1", "paginate: none", "output: keep"):
+        assert await outputs(server, f"type: shop.list, {own}", file) == [ROWS]
+    server.respond(ROWS, **{"X-Total-Count": "5"})
+    assert await outputs(server, "type: shop.list", file) == [ROWS]
+
+
+async def test_a_write_does_not_fail_for_the_list_in_its_response(server):
+    step = "type: shop.createOrder, body: {sku: a}, output: replace"
+    assert await outputs(server, step, imported().file) == [{"orders": ROWS[:2], "cursor": "2"}]
 
 
 async def test_the_own_paging_of_a_step_takes_nothing_from_the_confirmed_one(server):

@@ -47,7 +47,8 @@ WRITES = {
     ],
     "export": [
         {"id": "all", "type": "combine"},
-        {"id": "export", "type": "file.write", "connection": "files", "path": "export.json"},
+        {"id": "export", "type": "file.write", "connection": "files", "path": "export.json"}
+        | {"if_incomplete": "replace"},
     ],
     "stock": [_STOCK],
 }

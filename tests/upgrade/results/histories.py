@@ -67,6 +67,8 @@ class Stage:
 @dataclass(frozen=True, kw_only=True)
 class History:
     steps: list[Step]
+    added: dict[str, Step] = field(default_factory=dict)
+    """The fields that this release asks for, by step."""
     schema: str = ""
     play: Callable[[Stage], object]
     right: object
@@ -221,6 +223,7 @@ HISTORIES: Final = {
             CREATE TABLE stage (id TEXT, n INTEGER);
             CREATE TABLE clear_stage (n);
             CREATE TRIGGER clears AFTER INSERT ON clear_stage BEGIN DELETE FROM stage; END;""",
+        added={"clear": {"if_incomplete": "replace"}},
         play=_failed_merge,
         right=("FAILED", "COMPLETED", [(0,), (1,)]),
     ),

@@ -52,9 +52,13 @@ class Handler(BaseHTTPRequestHandler):
         pass
 
 
-def files_of(name: str, database: Path, port: int) -> tuple[dict[str, str], dict[str, object]]:
+def files_of(
+    name: str, database: Path, port: int, *, is_upgraded: bool
+) -> tuple[dict[str, str], dict[str, object]]:
     """Return the files of a process that has connections of its own, and their settings."""
-    text = json.dumps({"molecule": 2, "process": name, "steps": HISTORIES[name].steps})
+    added = HISTORIES[name].added if is_upgraded else {}
+    steps = [step | added.get(step["id"], {}) for step in HISTORIES[name].steps]
+    text = json.dumps({"molecule": 2, "process": name, "steps": steps})
     files, settings = {}, {}
     for role, connector, own in (
         ("db", "sql", {"url": f"sqlite:///{database}"}),
@@ -67,7 +71,7 @@ def files_of(name: str, database: Path, port: int) -> tuple[dict[str, str], dict
     return files | {f"processes/{name}.yaml": text}, settings
 
 
-def play(api: Api, folder: Path, target: Target) -> dict[str, object]:
+def play(api: Api, folder: Path, target: Target, *, is_upgraded: bool = False) -> dict[str, object]:
     files, connections, stages = {}, {}, []
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir()
@@ -76,7 +80,7 @@ def play(api: Api, folder: Path, target: Target) -> dict[str, object]:
         database = folder / f"{name}.db"
         with closing(sqlite3.connect(database)) as connection:
             connection.executescript(history.schema)
-        own, settings = files_of(name, database, target.server_port)
+        own, settings = files_of(name, database, target.server_port, is_upgraded=is_upgraded)
         files, connections = files | own, connections | settings
         stages.append(Stage(api, name, database, target.requests[name]))
     environment = {"environment": ENVIRONMENT, "connections": connections}
@@ -101,4 +105,4 @@ def test_every_job_is_right_before_and_after_an_upgrade(tmp_path: Path, target: 
         assert play(api, tmp_path / "databases", target) == right
     with running_node(releases.ROOT, tmp_path / "node", kill=True) as api:
         api.finalize()
-        assert play(api, tmp_path / "databases", target) == right
+        assert play(api, tmp_path / "databases", target, is_upgraded=True) == right

@@ -374,7 +374,7 @@ class Progress:
         if sign.certainty is Certainty.POSSIBLE:
             return self.finish(rules)
         return Verdict(
-            problem=f"there are further pages after {self.count:,} items ({sign.description}), "
+            problem=f"there may be further pages after {self.count:,} items ({sign.description}), "
             f"but page {self.pages} {obstacle}; {advice}"
         )
 

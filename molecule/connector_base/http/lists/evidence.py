@@ -7,6 +7,7 @@ from difflib import get_close_matches
 from typing import Any, Final
 
 from molecule.connector_base.http.lists.completeness import Certainty, Sign
+from molecule.connector_base.http.responses.common_errors import NO_ERROR
 
 _TOTAL_HEADERS: Final = ("x-total-count", "x-wp-total", "x-total", "content-range")
 _PAGE_COUNT_HEADERS: Final = ("x-wp-totalpages", "x-total-pages")
@@ -82,7 +83,8 @@ class Evidence:
             is_failure = _FAILURE.fullmatch(plain) is not None or (
                 plain in _STATUS_CODES and count_of(value) in _ERROR_STATUSES
             )
-            # A success may have `errmsg: ok`, which only another page could show to be usual.
+            is_failure &= not (isinstance(value, str) and value.lower() in NO_ERROR)
+            # Only another page could show that a field such as `errmsg` is usual.
             if value and is_failure and (not is_only_page or plain in ("error", "errors")):
                 sign = Sign(f"`{name}` has a value", Certainty.LIKELY)
                 notes[zlib.crc32(ascii((name, value)).encode())] = sign

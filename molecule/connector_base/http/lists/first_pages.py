@@ -1,7 +1,7 @@
 """Recognise a single response that is only the first page of a list."""
 
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from molecule.connector_base.http.lists.evidence import Evidence, count_of
@@ -36,10 +36,18 @@ def computes_position(shape: Any, name: str = "") -> bool:
     )
 
 
-def sign_of_more(body: Any, headers: Mapping[str, str], target: str, *, unproven: str = "") -> str:
+def sign_of_more(
+    body: Any,
+    headers: Mapping[str, str],
+    target: str,
+    *,
+    next_path: Sequence[str] = (),
+    needs_end: bool = False,
+) -> str:
     """Return how the response to a request for `target` shows that its list continues, or "".
 
-    The result is `unproven` if the response has items, and says nothing about the list's end.
+    `next_path` leads to the field that would name the next page. With `needs_end`, it is also a
+    sign if the response has items, and says nothing about the list's end.
     """
     if (listed := _list_in(body)) is None or _ONE_ITEM.search(target):
         return ""
@@ -52,6 +60,11 @@ def sign_of_more(body: Any, headers: Mapping[str, str], target: str, *, unproven
         return "the `Link` header names a next page"
     if has_more is not None:
         return wording if has_more else ""
+    if next_path:
+        value = body
+        for name in next_path:
+            value = value.get(name) if isinstance(value, dict) else None
+        return f"`{'.'.join(next_path)}` names a next page" if value else ""
     if "id" in fields:
         return ""  # The totals and links of a record do not describe the list inside it.
     if following := evidence.next_field():
@@ -67,7 +80,8 @@ def sign_of_more(body: Any, headers: Mapping[str, str], target: str, *, unproven
     size = _PAGE_SIZE.search(target)
     if size is not None and int(size[1] or size[2]) == len(items):
         return "the page is full"
-    return "" if evidence.shows_end(len(items)) else unproven
+    is_open = needs_end and not evidence.shows_end(len(items))
+    return "the operation has pages, and nothing marks the end" if is_open else ""
 
 
 def _list_in(body: Any) -> tuple[tuple[str, ...], list[Any]] | None:

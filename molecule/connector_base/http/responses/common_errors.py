@@ -30,7 +30,7 @@ _EXPLANATIONS: Final = _SIGNS | {
 _FAILED_STATES: Final = ("error", "fail", "failed", "failure", "rejected")
 _SERVER_ERRORS: Final = (500, 502, 503)
 _ERROR_STATUSES: Final = (400, 401, 403, 404, 409, 422, 429, *_SERVER_ERRORS)
-_NO_ERROR: Final = ("0", "ok", "none", "null", "false", "success", "no error")
+NO_ERROR: Final = ("0", "ok", "none", "null", "false", "success", "no error")
 _IF_DATA: Final = '; if this response is no error, set `error_if: "false"`'
 
 
@@ -118,7 +118,7 @@ def _refuses(result: Any, item: Any = None) -> bool:
 
 
 def _has_error(fields: Mapping[str, Any], names: frozenset[str]) -> bool:
-    return any(fields[name] and _text(fields[name]) not in _NO_ERROR for name in names & {*fields})
+    return any(fields[name] and _text(fields[name]) not in NO_ERROR for name in names & {*fields})
 
 
 def _is_bare(fields: Mapping[str, Any]) -> bool:

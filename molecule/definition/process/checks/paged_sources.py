@@ -1,7 +1,8 @@
-"""Make a read stricter if a later step deletes the records that its list lacks."""
+"""Make a read stricter if later steps would take a part of its list for the whole."""
 
 from typing import Protocol, runtime_checkable
 
+from molecule.component.imported_api import MayMissPages
 from molecule.definition.analysis import failed_reads, replacements, step_roles
 from molecule.definition.analysis.lineage import Lineage
 from molecule.definition.process.model import OutputMode, ProcessDefinition, StepNode
@@ -22,7 +23,10 @@ class _SendsOneRequest(Protocol):
 
 
 def require_whole_lists(definition: ProcessDefinition) -> None:
-    """Notify each read whose missing items would be deleted."""
+    """Notify each imported list whose result is used, and each read that feeds a replacement."""
+    for step in definition.all_steps():
+        if step.output.mode is not OutputMode.KEEP and isinstance(step.component, MayMissPages):
+            step.component.require_all_pages(step.type)
     kinds = (ReadsPages, _SendsOneRequest)
     reads = [step for step in definition.all_steps() if isinstance(step.component, kinds)]
     writes = [one.write for one in replacements.among(definition.steps)] if reads else []
