@@ -93,6 +93,8 @@ def _accept_repeats(
     """Let each write without a key repeat as it does in Boomi, whose export names no key."""
     files = {path: text.encode() for path, text in translation.files.items()}
     for refusal in dict.fromkeys(package.read(files, discover(extensions=False)).refusals()):
+        if not refusal.code:
+            continue
         name, process = processes[refusal.file]
         if refusal.where == "trigger":
             process["trigger"]["dedup"] = keywords.NO_DEDUP

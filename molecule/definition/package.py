@@ -23,7 +23,6 @@ from molecule.definition.imported.components import ImportedConnectors
 from molecule.definition.process import accepted_warnings, guard_steps
 from molecule.definition.process.checks import (
     rate_limit_checks,
-    record_key_checks,
     volatile_checks,
 )
 from molecule.definition.process.default_order import default_order
@@ -61,7 +60,7 @@ from molecule.definition.resources.lookup_tables import read_table
 from molecule.definition.resources.process_settings import ProcessSettings, connections_in
 from molecule.definition.resources.user_functions import by_precedence, files_of, read_functions
 from molecule.definition.syntax import ignored_files
-from molecule.definition.syntax.findings import Findings, did_you_mean
+from molecule.definition.syntax.findings import Findings, Refusal, did_you_mean
 from molecule.definition.syntax.safe_yaml import YamlNode, as_node
 from molecule.expression.custom_function import Function
 from molecule.expression.script_function import JAVASCRIPT
@@ -400,6 +399,8 @@ class _Builder:
             # The steps of a called process also appear in each of its callers.
             undeclared = key_tables.undeclared(definition, environment)
             self.findings.extend(finding for finding in undeclared if finding.file == file)
+            if not self.is_stored:
+                self.findings += [x for x in self.parsed[file].refusals if x not in self.findings]
             # A called process is part of its callers and has no version of its own.
             if not record.is_called:
                 versions[definition.name] = self._build_version(file, definition, environment)
@@ -547,9 +548,11 @@ class _Builder:
 
             reported += shape_warnings(definition, root, self.files[file], self.tables)
         mistakes = process_warnings.find(definition, root, limit=self.limits.findings_max)
-        reported = self._unaccepted([*reported, *(x for x in mistakes if x.code)], file, root)
+        advice = [one for one in mistakes if not (one.code or isinstance(one, Refusal))]
+        reported += (one for one in mistakes if one not in advice)
+        reported = self._unaccepted(reported, file, root)
         self.warnings += reported
-        return (*reported, *(each for each in mistakes if not each.code))
+        return (*reported, *advice)
 
     def _unaccepted(
         self, warnings: Collection[Finding], file: str, root: YamlNode | None
@@ -663,7 +666,6 @@ class _Builder:
         trigger = definition.trigger
         switched_on = environment.triggers.get(definition.name, False)
         if not self.is_stored:
-            self.findings += record_key_checks.refusals(definition, self.parsed[file].warnings)
             volatile_checks.check_gates(definition, self._gates(definition), self.findings)
             rate_limit_checks.check(definition, self._gates(definition), self.findings)
             guard_steps.check(definition, self._gates(definition), self.findings)

@@ -24,7 +24,7 @@ from molecule.definition.process import accepted_warnings
 from molecule.definition.process.model import ProcessDefinition, StepNode
 from molecule.definition.resources import process_systems, route_checks, shared_tables
 from molecule.definition.resources.build_results import Connection, ParsedRepository
-from molecule.definition.syntax.findings import Findings
+from molecule.definition.syntax.findings import Findings, Refusal
 from molecule.definition.syntax.safe_yaml import YamlNode, load
 from molecule.expression.tokenizer import tokenize
 from molecule.model.codec import lossless_json
@@ -136,7 +136,7 @@ def of_package(
 
 
 def coded_warnings(package: bytes, registry: Registry, limits: Limits) -> dict[str, Any]:
-    """Describe the coded `warnings` that a version does not accept, and what its `steps` accept.
+    """Describe a version's refusals and coded `warnings`, and what its `steps` accept.
 
     The steps are keyed by path, and the empty path stands for the whole process. `table_writes` and
     `key_names` are compared with other processes.
@@ -162,7 +162,7 @@ def coded_warnings(package: bytes, registry: Registry, limits: Limits) -> dict[s
         )
         for process in parsed.values()
         for warning in process.warnings
-        if warning.code
+        if warning.code or isinstance(warning, Refusal)
     }
     return {
         "warnings": [{"finding": asdict(each), "step": step} for each, step in warnings.items()],

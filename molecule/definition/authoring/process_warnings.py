@@ -1,6 +1,6 @@
 """Run the checks for likely mistakes that need nothing but a valid process.
 
-Every build runs them. A deployment reports the warnings that have a code, and lint reports all.
+Every build runs them. A deployment reports the refusals and coded warnings, and lint all.
 """
 
 from molecule.definition.authoring import (

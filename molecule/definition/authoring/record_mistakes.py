@@ -42,8 +42,9 @@ def warn(definition: ProcessDefinition, findings: Findings) -> None:
         findings.warnings.append(OptionalAdvisory(*place, step.path, what, hint, code))
     for step in block_members.in_place_of_blocks(steps):
         if step.place.file == definition.file:
-            for code, what, hint in _of_keys(definition, step):
-                findings.risk(code, (step.place.line, step.place.column), step.path, what, hint)
+            for what, hint in _of_keys(definition, step):
+                position = (step.place.line, step.place.column)
+                findings.refuse_deployment(position, step.path, what, hint)
 
 
 def _of_two_steps(
@@ -86,22 +87,19 @@ def _of_request(
         )
 
 
-def _of_keys(definition: ProcessDefinition, step: StepNode) -> _Mistakes:
+def _of_keys(definition: ProcessDefinition, step: StepNode) -> Iterator[tuple[str, str]]:
     if record_risks.has_unstable_key(step):
         yield (
-            WarningCode.UNSTABLE_KEY,
             f"the `once_per` key {_VARIES}, so another run sends the same record again",
             "use only the record's own fields, and set `once_for` to send it again after a time",
         )
     if record_risks.has_unstable_question(step):
         yield (
-            WarningCode.UNSTABLE_KEY,
             f"`ask_once_per` or `show` {_VARIES}, so each run asks about the same record again",
             "use only the record's own fields",
         )
     if record_risks.has_constant_key(step):
         yield (
-            WarningCode.CONSTANT_KEY,
             "the `once_per` key is the same for all records, so only the first one is sent",
             (
                 f"name a field, as in {key_advice.once_per(definition, step)}, or confirm it with "
@@ -110,7 +108,6 @@ def _of_keys(definition: ProcessDefinition, step: StepNode) -> _Mistakes:
         )
     if record_risks.has_unstable_version(step):
         yield (
-            WarningCode.UNSTABLE_VERSION,
             f"the source version {_VARIES}, so older data that arrives later counts as newer",
             "take the version from the record, as in `source_version: updated_at`",
         )

@@ -25,20 +25,11 @@ def warn(definition: ProcessDefinition, root: YamlNode, findings: Findings) -> N
         if step.place.file != definition.file or position not in nodes:
             continue
         where, node = nodes[position]
-        if receiver := _receiver_of_several(definition, step):
+        receiver = _receiver_of_several(definition, step)
+        if receiver and "more_connections" not in node.items:
             what = f"the replies to all partners of {receiver.type} are sent to {step.connection}"
-            hint = "give this step the same `more_connections`"
-            findings.warn(position, where, what, hint, code=WarningCode.WRONG_PARTNER)
-        if step.capabilities.claims_keys and not node.items.keys() & {"in_progress", "under_way"}:
-            what = (
-                "a duplicate that arrives while the first execution is running is dropped, "
-                "so it is lost if that execution fails"
-            )
-            hint = (
-                "set `in_progress: fail` to have the duplicate retried, or `in_progress: "
-                "duplicate` to confirm this"
-            )
-            findings.warn(position, where, what, hint, code=WarningCode.DROPPED_DUPLICATE)
+            hint = "give this step the same `more_connections`, or `[]` if that is meant"
+            findings.refuse_deployment(position, where, what, hint)
         _check_result_use(step, node, where, lost, findings)
         if isinstance(step.component, MayMissPages) and (
             advice := step.component.paging_advice(step.type)
@@ -76,9 +67,9 @@ def _check_effect_key_entry(header: str, headers: YamlNode, where: str, findings
     for name, value in headers.items.items():
         if name.lower() == header.lower() and value.text and "${" not in value.text:
             what = f"all requests have the same {header}, so the target applies only the first one"
-            hint = "use a field of the record, or remove the header"
+            hint = "use a field of the record, as in `${id}`, or remove the header"
             position = (value.line, value.column)
-            findings.warn(position, f"{where}.{name}", what, hint, code=WarningCode.CONSTANT_KEY)
+            findings.refuse_deployment(position, f"{where}.{name}", what, hint)
 
 
 def _check_result_use(

@@ -9,7 +9,7 @@ from molecule.component.purposes import Store
 from molecule.definition.analysis.record_safety import own_source, turns
 from molecule.definition.process.model import OnError, ProcessDefinition, StateDefinition, StepNode
 from molecule.definition.process.state_usage import CACHE, VARIABLE, Use, reads, written
-from molecule.definition.syntax.findings import did_you_mean
+from molecule.definition.syntax.findings import Refusal, did_you_mean
 from molecule.definition.syntax.warning_codes import WarningCode
 from molecule.model.errors import Finding
 
@@ -21,17 +21,18 @@ def warnings(definition: ProcessDefinition) -> Iterator[Finding]:
     state, steps = definition.state, list(definition.all_steps())
     if state is None or definition.trigger.capabilities.is_called:
         return
-    for code, found in (
-        (WarningCode.UNSET_VARIABLE, _unknown_variables(state, steps)),
-        (WarningCode.UNSET_VARIABLE, _unknown_caches(steps)),
-        (WarningCode.OVERWRITTEN_VARIABLE, _overwritten_concurrently(steps)),
-        ("", _not_kept(state, steps)),  # The execution fails, so no result is wrong.
-        (WarningCode.OVERWRITTEN_VARIABLE, _overlapping_executions(definition, state)),
+    for kind, code, found in (
+        (Refusal, "", _unknown_variables(state, steps)),
+        (Refusal, "", _unknown_caches(steps)),
+        (Finding, "", _misspelled_stores(state, steps)),
+        (Finding, WarningCode.OVERWRITTEN_VARIABLE, _overwritten_concurrently(steps)),
+        (Finding, "", _not_kept(state, steps)),  # The execution fails, so no result is wrong.
+        (Finding, WarningCode.OVERWRITTEN_VARIABLE, _overlapping_executions(definition, state)),
     ):
         for step, what, hint in found:
             place, where = step.place, f"step {step.id}"
             caller = "" if place.file == definition.file else f", when called by {definition.name}"
-            yield Finding(place.file, place.line, place.column, where, what + caller, hint, code)
+            yield kind(place.file, place.line, place.column, where, what + caller, hint, code)
 
 
 def _read_names(steps: Sequence[StepNode], kind: str) -> set[str]:
@@ -39,8 +40,6 @@ def _read_names(steps: Sequence[StepNode], kind: str) -> set[str]:
 
 
 def _unknown_variables(state: StateDefinition, steps: Sequence[StepNode]) -> Iterator[_Warning]:
-    used = state.declared | _read_names(steps, VARIABLE)
-    may_read_all = any(Use(VARIABLE, None) in reads(step) for step in steps)
     for step in steps:
         for name in sorted(_read_names([step], VARIABLE) - state.names):
             hint = did_you_mean(name, state.names, or_all=False)
@@ -48,14 +47,24 @@ def _unknown_variables(state: StateDefinition, steps: Sequence[StepNode]) -> Ite
             yield step, what, hint or "set it with variable.set, or declare it under `variables`"
         if step.capabilities.writes_store is not Store.VARIABLES:
             continue
-        for name in sorted(written([step], VARIABLE) - used) if not may_read_all else ():
-            if hint := did_you_mean(name, used & state.names, or_all=False):
-                yield step, f"the variable {name} is set, but never read or declared", hint
         others = state.declared | written((each for each in steps if each is not step), VARIABLE)
         for name, expression in step.config.expressions("set").items.items():
             if name not in others and expression.source.startswith(f"$variables.{name} +"):
                 what = f"the variable {name} has no initial value, so adding to it gives nothing"
                 yield step, what, f"add `variables: {{{name}: {{initial: 0}}}}`"
+
+
+def _misspelled_stores(state: StateDefinition, steps: Sequence[StepNode]) -> Iterator[_Warning]:
+    used = state.declared | _read_names(steps, VARIABLE)
+    may_read_all = any(Use(VARIABLE, None) in reads(step) for step in steps)
+    for step in steps:
+        for name in sorted(written([step], VARIABLE) - used) if not may_read_all else ():
+            if hint := did_you_mean(name, used & state.names, or_all=False):
+                yield step, f"the variable {name} is set, but never read or declared", hint
+        stores = (step.capabilities.reads_store, step.capabilities.clears_store)
+        if Store.WORKER_CACHE in stores and step.config.text("cache") in written(steps, CACHE):
+            what = f"{step.type} uses the worker's cache, not the one that cache.add fills"
+            yield step, what, "use cache.find or cache.clear"
 
 
 def _unknown_caches(steps: Sequence[StepNode]) -> Iterator[_Warning]:
@@ -67,10 +76,6 @@ def _unknown_caches(steps: Sequence[StepNode]) -> Iterator[_Warning]:
         uses = [use for use in reads(step) if use.kind == CACHE]
         if step.capabilities.clears_store is Store.EXECUTION_CACHE:
             uses.append(Use(CACHE, step.config.text("cache"), step.config.optional_text("index")))
-        stores = (step.capabilities.reads_store, step.capabilities.clears_store)
-        if Store.WORKER_CACHE in stores and step.config.text("cache") in indexes:
-            what = f"{step.type} uses the worker's cache, not the one that cache.add fills"
-            yield step, what, "use cache.find or cache.clear"
         for _, name, index in uses:
             if name is not None and name not in indexes:
                 what = f"no cache.add step of this execution fills the cache {name}"

@@ -1,12 +1,11 @@
 """Find the valid expressions that cannot do what they seem to, whatever the document is."""
 
-import math
 import re
 from collections.abc import Iterator
 from typing import Final
 
 from molecule.definition.mistakes import literal_text
-from molecule.definition.mistakes.settings import Mistake, Setting, Use
+from molecule.definition.mistakes.settings import Mistake, Setting, Severity, Use
 from molecule.definition.mistakes.terms import (
     bare,
     chain,
@@ -18,7 +17,6 @@ from molecule.definition.mistakes.terms import (
 )
 from molecule.definition.shapes import expressions
 from molecule.definition.syntax import expression_hints
-from molecule.definition.syntax.warning_codes import WarningCode
 from molecule.expression import source_tree
 from molecule.expression.evaluator.arithmetic import to_number
 from molecule.expression.source_tree import Form, Term, walk
@@ -43,48 +41,65 @@ _PICTURE_PARTS: Final = {
     "mm": "[m01]", "%M": "[m01]", "ss": "[s01]", "%S": "[s01]",
 }  # fmt: skip
 _URL_ENCODERS: Final = ((Form.CALL, "$encodeUrlComponent"), (Form.CALL, "$encodeUrl"))
-_SECONDS: Final = (60, 3_600, 86_400, 7 * 86_400, 30 * 86_400)
 _TYPES: Final = ("string", "number", "boolean", "null", "array", "object", "function")
 _PATTERN: Final = re.compile(r"\\[dswDSW.|]|\[\^?\w-\w.*\]|^\^\w|\.[*+]|^/.+/[gi]*$")
 _LOCAL_DATE: Final = re.compile(r"[0-9]{1,2}[./-][0-9]{1,2}[./-][0-9]{4}\b")
-DATE_HINT: Final = 'convert such a date first, as in $parse_date(FIELD, "[D01].[M01].[Y0001]")'
+_WILDCARD: Final = re.compile(r"[%*][^\W\d].*|[%*]@.+|.*[^\W\d][-_ ]?[%*]")
+_PICTURE_LETTER: Final = re.compile(r"\[\s*(\w)")
 
-_Found = Iterator[tuple[str, str]]
-
-
-def is_local_date(text: str) -> bool:
-    """Return whether a string is a date that ends with its year, and so sorts wrongly."""
-    return _LOCAL_DATE.match(text) is not None
+type _Found = Iterator[tuple[str, str]]
 
 
 def mistakes(source: str, setting: Setting) -> Iterator[Mistake]:
     """Yield the mistakes in one expression of a setting."""
-    tree = source_tree.parse_completely(source)
-    if setting.use is Use.KEY and bare(tree).form is Form.STRING:
-        name = quoted_name(bare(tree).text)
-        what = f"{source.strip()} is a string, so the key is the same for every document"
-        yield Mistake(WarningCode.CONSTANT_KEY, what, f"write {name} to read the field")
-    if re.fullmatch(r"[0-9]+(?:-[0-9]+)+|[0-9]+/[0-9]+/[0-9]{4}", text := source.strip()):
-        hint = f"for a string, write '\"{text}\"'"
-        yield Mistake(WarningCode.MISREAD_EXPRESSION, f"{text} is calculated as a number", hint)
+    tree, text = source_tree.parse_completely(source), source.strip()
+    if setting.use is Use.KEY and tree.form is Form.STRING:
+        what = f"{text} is a string, so the key is the same for every document"
+        hint = f"write {quoted_name(tree.text)} to read the field, or ({text}) if that is meant"
+        yield Mistake(Severity.ERROR, what, hint)
+    if re.fullmatch(r"[0-9]+(?:-[0-9]+)+|[0-9]+/[0-9]+/[0-9]{4}", text):
+        hint = f"for a string, write '\"{text}\"'; to calculate, add spaces"
+        yield Mistake(Severity.ERROR, f"{text} is calculated as a number", hint)
     if setting.keys[0] == "query" and (bare(tree).form, bare(tree).text) in _URL_ENCODERS:
         what = "a query parameter is encoded anyway, so this one is encoded twice"
-        yield Mistake(WarningCode.MISREAD_EXPRESSION, what, f"remove {bare(tree).text}")
+        yield Mistake(Severity.ADVICE, what, f"remove {bare(tree).text}")
     for term in walk(tree):
-        if term.form is Form.STRING:
-            yield from _in_string(term.text)
-        for what, hint in _of_term(term, source):
-            yield Mistake(WarningCode.MISREAD_EXPRESSION, what, hint)
+        yield from (Mistake(Severity.ERROR, *one) for one in _of_term(term, source))
+        yield from (Mistake(Severity.ADVICE, *one) for one in _suspicions(term, source))
 
 
-def _in_string(text: str) -> Iterator[Mistake]:
-    own = re.search(r"\$\{([^{}]{1,80})\}", text)
-    found = (own[0], own[1]) if own else literal_text.placeholder_in(text)
-    # A string that is only a placeholder is usually what `$replace` searches for.
-    if found and (own or found[0] != text) and not re.fullmatch(r"\{\d\}", found[0]):
-        hint = f'join the parts with &, as in "text " & {found[1]}'
-        what = f"{found[0]} is literal text in the string of an expression"
-        yield Mistake(WarningCode.LITERAL_EXPRESSION, what, hint)
+def _suspicions(term: Term, source: str) -> _Found:
+    """Yield the forms that are usually mistakes, but can be meant."""
+    strings = {at: one.text for at, one in enumerate(term.operands) if one.form is Form.STRING}
+    if term.form is Form.STRING:
+        own = re.search(r"\$\{([^{}]{1,80})\}", term.text)
+        found = (own[0], own[1]) if own else literal_text.placeholder_in(term.text)
+        # A string that is only a placeholder is usually what `$replace` searches for.
+        if found and (own or found[0] != term.text) and not re.fullmatch(r"\{\d\}", found[0]):
+            hint = f'join the parts with &, as in "text " & {found[1]}'
+            yield f"{found[0]} is literal text in the string of an expression", hint
+    elif is_operator(term, "=", "!=") and _WILDCARD.fullmatch(strings.get(1, "")):
+        what = f'{term.text} has no wildcards, so "{strings[1]}" must match exactly'
+        yield what, "use $contains with a string or a /regular expression/"
+    elif term.form is not Form.CALL:
+        return
+    elif term.text in ("$replace", "$contains", "$split") and _PATTERN.search(strings.get(1, "")):
+        regex = re.sub(r"^/(.+)/[gi]*$", r"\1", strings[1])
+        what = f"{term.text} searches for the exact characters {text_of(term.operands[1], source)}"
+        yield what, f"write a regular expression without quotes: /{regex}/"
+    elif term.text == "$pad" and strings.get(2) == "0" and term.operands[1].form is Form.NUMBER:
+        hint = f"write -{term.operands[1].text} to pad on the left"
+        yield "$pad adds the zeros on the right", hint
+    elif term.text in ("$formatNumber", "$format_decimal") and len(term.operands) == 2:
+        if re.fullmatch(r"[#0.]+,0{1,2}\D*", strings.get(1, "")):
+            hint = "write a decimal point, and set the separators in a third argument"
+            yield f'the comma in "{strings[1]}" groups digits', hint
+    elif picture := strings.get(_PICTURE_ARGUMENTS.get(term.text, -1)):
+        letters = set(_PICTURE_LETTER.findall(picture))
+        if {"d", "M"} <= letters:
+            yield f'[d] is the day of the year in "{picture}"', "write [D01] for that of the month"
+        elif "h" in letters and "P" not in letters:
+            yield f'[h] counts only to 12 in "{picture}"', "write [H01], or add [P] for am and pm"
 
 
 def _of_term(term: Term, source: str) -> _Found:
@@ -100,8 +115,6 @@ def _of_term(term: Term, source: str) -> _Found:
     elif is_operator(term, "+", "-", "*", "/") and any(map(_is_word, term.operands)):
         hint = "join strings with &" if term.text == "+" else "put a field's name in backticks"
         yield f"{term.text} needs numbers, but {text_of(term, source)} has a string", hint
-    elif is_operator(term, "+", "-") and is_in_milliseconds(term.operands[0]):
-        yield from _of_duration(term, source)
     elif is_operator(term, ".", "[") and term.operands[0].form is Form.OBJECT:
         keys, name = term.operands[0].operands[::2], term.operands[1]
         is_table = all(one.form is Form.STRING for one in keys) and name.form is Form.NAME
@@ -123,27 +136,12 @@ def _of_term(term: Term, source: str) -> _Found:
         for key, value in zip(term.operands[::2], term.operands[1::2], strict=False):
             if key.form is Form.NAME and (key.text, key.form) == (value.text, value.form):
                 what = f"the key {key.text} is an expression, so the field's value becomes the key"
-                yield what, f'write "{key.text}" in quotes'
+                yield what, f'write "{key.text}" in quotes, or ({key.text}) if that is meant'
 
 
 def _is_word(term: Term) -> bool:
     """Return whether a term is a string that spells no number."""
     return term.form is Form.STRING and to_number(term.text) is None
-
-
-def is_in_milliseconds(term: Term) -> bool:
-    """Return whether a term is the result of `$toMillis` or `$millis`."""
-    return bare(term).form is Form.CALL and bare(term).text in ("$toMillis", "$millis")
-
-
-def _of_duration(term: Term, source: str) -> _Found:
-    factors = chain(term.operands[1], "*")
-    if all(one.form is Form.NUMBER for one in factors):
-        amount = math.prod(float(one.text) for one in factors)
-        is_days = amount < _SECONDS[0] and len(factors) == 1 and amount > 1
-        if is_days or amount in _SECONDS or (amount % _SECONDS[1] == 0 and amount % 60_000):
-            what = f"{text_of(term.operands[1], source)} counts as milliseconds here"
-            yield what, "multiply seconds by 1000, or use $add_days"
 
 
 def _of_logic(term: Term, source: str) -> _Found:
@@ -158,7 +156,7 @@ def _of_logic(term: Term, source: str) -> _Found:
         compared = [one.operands[0] for one in (left, right.operands[0]) if is_operator(one, "=")]
         if len(compared) == 2 and len({text_of(one, source) for one in compared}) == 1:
             what = f"`and` applies only to {text_of(right.operands[0], source)}"
-            yield what, "put the comparisons that `or` joins in parentheses"
+            yield what, "put the comparisons that belong together in parentheses"
     operator, outcome = ("!=", "always") if term.text == "or" else ("=", "never")
     values: dict[str, str] = {}
     for one in chain(term, term.text):
@@ -203,12 +201,9 @@ def _is_same_field(left: Term, right: Term) -> bool:
 
 def _of_literal(comparison: Term, other: Term, literal: Term, source: str) -> _Found:
     name, is_string = text_of(other, source), literal.form is Form.STRING
-    if comparison.text in _ORDERINGS:
-        if is_string and is_local_date(literal.text):
-            yield f'"{literal.text}" is compared character by character', DATE_HINT
-    elif is_string and re.fullmatch(r"[%*][^\W\d].*|[%*]@.+|.*[^\W\d][-_ ]?[%*]", literal.text):
-        what = f'{comparison.text} has no wildcards, so "{literal.text}" must match exactly'
-        yield what, f"use $contains({name}, ...) with a string or a /regular expression/"
+    if comparison.text in _ORDERINGS and is_string and _LOCAL_DATE.match(literal.text):
+        hint = 'convert such a date first, as in $parse_date(FIELD, "[D01].[M01].[Y0001]")'
+        yield f'"{literal.text}" cannot be ordered as a date', hint
     if other.form is Form.CALL and is_string:
         family = expressions.infer(source[other.position : other.end], UNKNOWN, {}).family
         if family is Family.BOOLEAN or (family is Family.INTEGER and _is_word(literal)):
@@ -232,25 +227,6 @@ def _of_call(call: Term, source: str) -> _Found:
         yield f"{name} is read as a field, and is no function", expression_hints.for_function(name)
     elif call.text == "$" and source.startswith("$(", call.position):
         yield "$(...) does not refer to a step", expression_hints.EARLIER_RESULT
-    elif call.text in ("$replace", "$contains", "$split") and len(arguments) > 1:
-        if (pattern := arguments[1]).form is Form.STRING and _PATTERN.search(pattern.text):
-            regex = re.sub(r"^/(.+)/[gi]*$", r"\1", pattern.text)
-            what = f"{call.text} searches for the exact characters {text_of(pattern, source)}"
-            yield what, f"write a regular expression without quotes: /{regex}/"
-    elif call.text == "$pad" and [one.form for one in arguments[1:]] == [Form.NUMBER, Form.STRING]:
-        if arguments[2].text == "0":
-            yield (
-                "$pad adds the zeros on the right",
-                f"write -{arguments[1].text} to pad on the left",
-            )
-    elif call.text in ("$formatNumber", "$format_decimal") and len(arguments) == 2:
-        if arguments[1].form is Form.STRING and re.fullmatch(
-            r"[#0.]+,0{1,2}\D*", arguments[1].text
-        ):
-            hint = (
-                "write a decimal point in the picture, and set the separators in a third argument"
-            )
-            yield f'the comma in "{arguments[1].text}" groups digits', hint
     elif call.text in _PICTURE_ARGUMENTS:
         if (
             call.text in ("$now", "$fromMillis")
@@ -270,7 +246,7 @@ def _of_call(call: Term, source: str) -> _Found:
 
 
 def _of_picture(picture: str) -> _Found:
-    letters = set(re.findall(r"\[\s*(\w)", picture))
+    letters = set(_PICTURE_LETTER.findall(picture))
     if not letters:
         meant = re.sub("|".join(_PICTURE_PARTS), lambda part: _PICTURE_PARTS[part[0]], picture)
         example = meant if meant != picture else "[Y0001]-[M01]-[D01]"
@@ -281,7 +257,3 @@ def _of_picture(picture: str) -> _Found:
         yield f'[m] is the minute in "{picture}"', "write [M01] for the month"
     elif re.search(r"\[[Hh][^\]]*\]:\[M", picture):
         yield f'[M] is the month in "{picture}"', "write [m01] for the minute"
-    elif {"d", "M"} <= letters:
-        yield f'[d] is the day of the year in "{picture}"', "write [D01] for the day of the month"
-    elif "h" in letters and "P" not in letters:
-        yield f'[h] counts only to 12 in "{picture}"', "write [H01], or add [P] for am and pm"

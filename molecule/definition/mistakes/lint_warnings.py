@@ -1,4 +1,4 @@
-"""Warn about the mistakes that a process file shows, at their positions in it."""
+"""Report the mistakes that a process file shows, at their positions in it."""
 
 import re
 from collections.abc import Iterator
@@ -12,11 +12,11 @@ from molecule.definition.mistakes import (
     literal_text,
     settings,
 )
-from molecule.definition.mistakes.settings import Mistake, Setting, Use
+from molecule.definition.mistakes.settings import Mistake, Setting, Severity, Use
 from molecule.definition.process.model import ProcessDefinition, StepNode
 from molecule.definition.shapes import flow
 from molecule.definition.shapes.problems import Keys
-from molecule.definition.syntax.findings import OptionalAdvisory
+from molecule.definition.syntax.findings import OptionalAdvisory, Refusal
 from molecule.definition.syntax.safe_yaml import YamlNode, all_nodes
 from molecule.definition.syntax.warning_codes import WarningCode
 from molecule.expression.expression import Expression
@@ -82,7 +82,9 @@ def _finding(file: str, where: str, node: YamlNode, keys: Keys, mistake: Mistake
         elif isinstance(key, str) and key in node.items:
             where, node = f"{where}.{key}".removeprefix("."), node.items[key]
     position = (node.line, node.column)
-    return OptionalAdvisory(file, *position, where, mistake.what, mistake.hint, mistake.code)
+    kind = Refusal if mistake.code is Severity.ERROR else OptionalAdvisory
+    code = mistake.code if isinstance(mistake.code, WarningCode) else ""
+    return kind(file, *position, where, mistake.what, mistake.hint, code)
 
 
 def _of_settings(step: StepNode, is_field: literal_text.IsField) -> _Located:
@@ -99,7 +101,7 @@ def _of_settings(step: StepNode, is_field: literal_text.IsField) -> _Located:
             outer, _, inner = setting.name.partition(".")
             what = f"{setting.name} is one field with a dot in its name"
             hint = f"for a nested field, write `{outer}: {{{inner}: ...}}`"
-            found.append(Mistake(WarningCode.MISREAD_YAML, what, hint))
+            found.append(Mistake(Severity.ADVICE, what, hint))
         for part in setting.parts:
             if isinstance(part, Expression):
                 found += expression_forms.mistakes(part.source, setting)
@@ -146,7 +148,7 @@ def _of_yaml(step: StepNode, node: YamlNode) -> _Located:
 
 def _of_value(node: YamlNode, keys: Keys, *, is_template: bool) -> _Located:
     def misread(what: str, hint: str) -> Mistake:
-        return Mistake(WarningCode.MISREAD_YAML, what, hint)
+        return Mistake(Severity.ERROR, what, hint)
 
     if node.ends_at_hash:
         yield keys, misread("# starts a comment, which ends this value", "put the value in quotes")
@@ -171,25 +173,25 @@ def _of_value(node: YamlNode, keys: Keys, *, is_template: bool) -> _Located:
 def _of_sql(statement: str, parameters: set[str]) -> Iterator[Mistake]:
     if found := literal_text.placeholder_in(re.sub(r"'[{\d,}]*'", "", statement)):
         hint = "write :NAME without quotes, and give its value in `parameters`"
-        yield Mistake(WarningCode.LITERAL_EXPRESSION, f"{found[0]} is literal text here", hint)
+        yield Mistake(Severity.ERROR, f"{found[0]} is literal text here", hint)
     is_condition = False
     for part in _SQL_PARTS.finditer(sql_tokens.guess(statement).masked("'")):
         is_condition = bool(part["condition"]) or (is_condition and not part["assignment"])
         if part["null"] and is_condition:
             hint = "write IS NULL or IS NOT NULL"
-            yield Mistake(WarningCode.MISREAD_EXPRESSION, f"{part[0]} is never true in SQL", hint)
+            yield Mistake(Severity.ERROR, f"{part[0]} is never true in SQL", hint)
         if part["same"] and is_condition:
             hint = f"write :{part['same']} for a parameter"
-            yield Mistake(WarningCode.MISREAD_EXPRESSION, f"{part[0]} is true for every row", hint)
+            yield Mistake(Severity.ERROR, f"{part[0]} is true for every row", hint)
         if part["joined"]:
             what = "AND in SET makes one condition of the assignments"
-            yield Mistake(WarningCode.MISREAD_EXPRESSION, what, "separate them with a comma")
+            yield Mistake(Severity.ERROR, what, "separate them with a comma")
         string = statement[part.start() : part.end()] if part["string"] else ""
         for name in re.findall(r"(?<![:\w]):([A-Za-z_]\w*)", string):
             if name in parameters or string.strip("'%") == f":{name}":
                 hint = "remove the quotes, and add any % to the value in `parameters`"
                 what = f":{name} is literal text in a quoted string"
-                yield Mistake(WarningCode.LITERAL_EXPRESSION, what, hint)
+                yield Mistake(Severity.ERROR, what, hint)
 
 
 def _of_schedule(root: YamlNode) -> _Located:
@@ -197,4 +199,4 @@ def _of_schedule(root: YamlNode) -> _Located:
     if cron is not None and (match := re.fullmatch(r"\* +(\d+|\*/\d+)((?: +\S+){3})", cron.text)):
         what = f"{cron.text} runs in every minute of those hours"
         hint = f"write 0 {match[1]}{match[2]} for one run, or 0-59 for every minute"
-        yield ("trigger", "cron"), Mistake(WarningCode.MISREAD_EXPRESSION, what, hint)
+        yield ("trigger", "cron"), Mistake(Severity.ERROR, what, hint)

@@ -1,12 +1,12 @@
 """Find literal text that was meant to be replaced by a value."""
 
+import json
 import re
 from collections.abc import Callable, Iterator
 from itertools import pairwise
 from typing import Final
 
-from molecule.definition.mistakes.settings import Mistake, Setting
-from molecule.definition.syntax.warning_codes import WarningCode
+from molecule.definition.mistakes.settings import Mistake, Setting, Severity
 from molecule.expression.engine import STANDARD_FUNCTIONS
 from molecule.expression.expression import Expression
 
@@ -60,26 +60,28 @@ def by_syntax(setting: Setting) -> Iterator[Mistake]:
     parts = setting.parts
     for text in _texts(setting):
         if found := placeholder_in(text):
-            yield _literal(*found)
+            # Patterns, JSONPath and shell commands look like the other placeholders.
+            is_certain = found[0].startswith(("{{", "{%", "<%=", "#[", "$json", "$input", "$node"))
+            yield _placeholder(*found) if is_certain else _literal(*found)
         elif match := _OWN_VARIABLE.search(text):
-            yield _literal(match[0], match[0])
+            yield _placeholder(match[0], match[0])
         elif setting.keys in (("path",), ("url",)) and (match := _IN_PATH.search(text)):
-            yield _literal(match[0], match[1] or match[2])
+            yield _placeholder(match[0], match[1] or match[2])
         elif r"\n" in text and not re.search(r'\\[^nrt]|"|:\\', text) and len(setting.keys) == 1:
             hint = "for a line break, put the YAML string in double quotes or write it as a | block"
-            yield Mistake(WarningCode.LITERAL_EXPRESSION, r"\n is literal text here", hint)
+            yield Mistake(Severity.ADVICE, r"\n is literal text here", hint)
     for value, rest in pairwise(parts):
         if isinstance(value, Expression) and isinstance(rest, str) and _AFTER_VALUE.match(rest):
             what = f"{rest[:40]} is literal text here, because it follows the closing brace"
-            yield Mistake(WarningCode.LITERAL_EXPRESSION, what, "calculate inside ${...}")
+            yield Mistake(Severity.ADVICE, what, "calculate inside ${...}")
     if _is_calculation(parts):
         formula = "".join(one if isinstance(one, str) else one.source.strip() for one in parts)
         what = "the operator is literal text here, so the result is a string"
-        yield Mistake(WarningCode.LITERAL_EXPRESSION, what, f"write `${{{formula}}}` to calculate")
+        yield Mistake(Severity.ADVICE, what, f"write `${{{formula}}}` to calculate")
     if isinstance(whole := setting.value, str) and setting.keys[0] != "headers":
         if re.fullmatch(r'"[\w .-]+"', whole) and setting.keys[0] != "query":
             what = f"the quotes of {whole} are part of the text, because this is no expression"
-            yield Mistake(WarningCode.LITERAL_EXPRESSION, what, f"write {whole} with one pair")
+            yield Mistake(Severity.ADVICE, what, f"write {whole} with one pair")
         elif (whole == setting.keys[-1] and len(setting.keys) > 1 and setting.may_name_field) or (
             _FORMULA.fullmatch(whole) and re.search(r"[\"'] [&+] |[&+] [\"']", whole)
         ):
@@ -119,4 +121,9 @@ def _is_calculation(parts: tuple[str | Expression, ...]) -> bool:
 
 def _literal(text: str, meant: str) -> Mistake:
     hint = f"write `${{{meant}}}` to insert its value"
-    return Mistake(WarningCode.LITERAL_EXPRESSION, f"{text[:80]} is literal text here", hint)
+    return Mistake(Severity.ADVICE, f"{text[:80]} is literal text here", hint)
+
+
+def _placeholder(text: str, meant: str) -> Mistake:
+    _, what, hint = _literal(text, meant)
+    return Mistake(Severity.ERROR, what, f"{hint}, or `${{{json.dumps(text)}}}` to keep the text")

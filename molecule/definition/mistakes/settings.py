@@ -24,10 +24,19 @@ _AFTER_STEP: Final = ("until", "result", "records", "where")
 """Expressions that blocks and list operations evaluate against something other than the input."""
 
 
+class Severity(Enum):
+    """The consequence of a mistake."""
+
+    ERROR = auto()
+    """The deployment is refused. The hint says how to state any other intent."""
+    ADVICE = auto()
+    """The setting may be meant as it is."""
+
+
 class Mistake(NamedTuple):
     """A probable mistake. Invariant: its text holds no value from a document."""
 
-    code: WarningCode
+    code: WarningCode | Severity
     what: str
     hint: str
 

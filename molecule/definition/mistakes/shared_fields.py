@@ -4,7 +4,7 @@ Either may be what the author wants, so a warning needs a second sign of the int
 """
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from functools import lru_cache
 from typing import Any, Final, NamedTuple
 
@@ -78,24 +78,6 @@ class SharedFields:
             # The last segment names the collection in which a request creates a record.
             collection = target.partition("?")[0].rstrip("/").rpartition("/")[2]
             yield from self._of_discarded({_singular(collection)})
-        elif self._step.output.mode is OutputMode.REPLACE and not self._knows_parent:
-            yield from self._of_replaced(own, result, _nouns(target))
-
-    def _of_replaced(
-        self, own: Mapping[str, Any], result: Mapping[str, Any], nouns: set[str]
-    ) -> Iterator[Mistake]:
-        needs_input = any(name in own and name not in result for name in self._required)
-        is_related = any(str(one) == str(result["id"]) for one in own.values())
-        for read in self._ids:
-            is_other = is_related and read.noun and read.noun not in _ANY_RECORD
-            if read.noun not in nouns and (needs_input or is_other):
-                yield Mistake(
-                    WarningCode.MISREAD_EXPRESSION,
-                    f"the result replaces the document, so step {read.step.path} reads the "
-                    "result's `id` and not the input's",
-                    "keep both with `output: {into: NAME}`, or set `output: replace` to confirm",
-                )
-                return
 
     def _of_discarded(self, nouns: set[str]) -> Iterator[Mistake]:
         for read in self._ids:

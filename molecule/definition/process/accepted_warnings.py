@@ -65,6 +65,8 @@ def step_of(warning: Finding, definition: ProcessDefinition, root: YamlNode) -> 
 
 def refusal(warning: Finding, step: str, environment: str) -> Finding:
     """Return the error by which a strict environment refuses a warning about a step or process."""
+    if not warning.code or FIELD in warning.hint:
+        return warning  # The refusal of a stored version already says what to do.
     place = f"step {step}" if step else "the top of the file"
     choice = (
         f"{environment} is strict, so fix this, or accept the risk by adding "

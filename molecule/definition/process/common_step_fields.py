@@ -285,7 +285,7 @@ class CommonFieldReader:
     def implied_effect(self, *, has_fast_failover: bool) -> Effect:
         """Return the effect of a `once` operation whose target may drop duplicates.
 
-        A process that asks for repeats would be invalid with `once`, so it gets a warning instead.
+        A process that asks for repeats would be invalid with `once`, and a stored one must open.
         """
         retry = self.node.items.get("retry")
         errors = retry.items.get("errors") if retry else None
@@ -294,12 +294,11 @@ class CommonFieldReader:
         if "effect" in self.node.items or not repeats:
             return Effect.ONCE
         cause = "`fast_failover`" if has_fast_failover else "retrying `transient.unknown`"
-        self.reader.findings.advise(
+        self.reader.findings.refuse_deployment(
             (self.node.line, self.node.column),
             self.where,
             f"{cause} lets this step repeat a request that has already arrived",
             "remove that setting, or set `effect: idempotent` if the target drops duplicates",
-            WarningCode.REPEATED_REQUEST,
         )
         return Effect.IDEMPOTENT
 

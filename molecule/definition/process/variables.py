@@ -21,7 +21,6 @@ from molecule.definition.syntax import keywords, misread_numbers
 from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.safe_yaml import YamlNode
 from molecule.definition.syntax.value_reader import ValueReader
-from molecule.definition.syntax.warning_codes import WarningCode
 from molecule.expression.nothing import NOTHING
 from molecule.expression.state.cache_function import CACHES
 from molecule.model.effect import SAVE_VARIABLES_STEP
@@ -109,12 +108,12 @@ def _declarations(root: YamlNode, reader: ValueReader) -> dict[str, _Declaration
             reader.report(item, where, "must be a map", "for example {initial: 0}, or {}")
             continue
         reader.reject_unknown_fields(item, _Declaration._fields, where)
-        misread_numbers.warn(item, where, reader.findings)
+        misread_numbers.refuse(item, where, reader.findings)
         initial, persist = item.items.get("initial"), item.items.get("persist")
         if initial is not None and "${" in initial.text:
             what, hint = "${...} is not interpolated here", "compute the value with variable.set"
-            position, code = (initial.line, initial.column), WarningCode.LITERAL_EXPRESSION
-            reader.findings.warn(position, f"{where}.initial", what, hint, code)
+            position = (initial.line, initial.column)
+            reader.findings.refuse_deployment(position, f"{where}.initial", what, hint)
         declared[name] = _Declaration(
             NOTHING if initial is None else initial.document_value(),
             persist is not None and bool(reader.boolean(persist, f"{where}.persist")),

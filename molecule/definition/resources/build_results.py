@@ -26,6 +26,7 @@ from molecule.definition.analysis.rereads import repeated_removals
 from molecule.definition.process.checks import record_key_checks
 from molecule.definition.process.model import Options, ProcessDefinition, StepNode
 from molecule.definition.resources.listener_slashes import listener_of
+from molecule.definition.syntax.findings import Refusal
 from molecule.definition.syntax.safe_yaml import YamlNode
 from molecule.expression.expression import NOTHING, data_error
 from molecule.expression.names import Names
@@ -217,6 +218,12 @@ class ParsedProcess:
     warnings: tuple[Finding, ...] = ()
     """All warnings that its file does not accept, including those that only lint reports."""
 
+    @property
+    def refusals(self) -> list[Finding]:
+        """The errors that refuse a deployment, although drafts and tests can run."""
+        own = [one for one in self.warnings if isinstance(one, Refusal)]
+        return [*own, *record_key_checks.refusals(self.definition, self.warnings)]
+
 
 @dataclass(frozen=True, slots=True)
 class ParsedRepository:
@@ -233,12 +240,8 @@ class ParsedRepository:
     """The connector of each connection, by the connection's name."""
 
     def refusals(self) -> list[Finding]:
-        """Return the errors that refuse a deployment, although drafts and tests can run."""
-        return [
-            error
-            for process in self.by_file.values()
-            for error in record_key_checks.refusals(process.definition, process.warnings)
-        ]
+        """Return the `refusals` of all processes."""
+        return [error for process in self.by_file.values() for error in process.refusals]
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,7 +1,7 @@
 """Infer the shape of a JSONata expression's result, and find its misuses of the input."""
 
-from collections.abc import Callable, Mapping, Sequence
-from typing import Final
+from collections.abc import Mapping, Sequence
+from typing import Final, Protocol
 
 from molecule.definition.shapes import inferred, problems
 from molecule.definition.shapes.inferred import (
@@ -22,7 +22,6 @@ from molecule.expression.source_tree import Form, Term
 from molecule.model.types.field_types import Family
 from molecule.model.types.shapes import UNKNOWN, Kind, Shape, list_of, scalar
 
-Report = Callable[[str, str, Excerpt], None]
 """Receives a mistake, a hint and the piece of the expression."""
 
 _OF_ONE_VALUE: Final = {
@@ -52,6 +51,13 @@ _ITEM_PARAMETERS: Final = {
 """The parameters of a function's lambda that receive an item of its first argument."""
 _CONSTANTS: Final = {"true": True, "false": False, "null": None}
 _EXACT_DIGITS_MAX: Final = 15
+
+
+class Report(Protocol):
+    """Receives a problem of an expression."""
+
+    def __call__(self, what: str, hint: str, excerpt: Excerpt, *, is_certain: bool = False) -> None:
+        """Record the problem. It is certain if it holds for every document."""
 
 
 def infer(
@@ -132,7 +138,7 @@ class _Inference:
         ]:
             hint = f"put the field name in backticks: `{quoted[0]}`"
             self._tested.update(quoted[0].split("-"))
-        report(what, hint, Excerpt(self._source, term.position, name))
+        report(what, hint, Excerpt(self._source, term.position, name), is_certain=not may_be_meant)
 
     def _inside(self, owner: Term, term: Term, context: Shape) -> Shape:
         outer, self._owner = self._owner, owner

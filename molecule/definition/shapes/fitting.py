@@ -34,6 +34,7 @@ class Misfit(NamedTuple):
     what: str
     hint: str
     is_undeclared: bool = False
+    is_certain: bool = False
 
 
 def misfits(source: Shape, target: Shape, target_name: str) -> Iterator[Misfit]:
@@ -61,7 +62,10 @@ class _Fitting:
             what = (
                 f"{'.'.join(path) or 'the value'} is {actual}, but {self._name} expects {expected}"
             )
-            yield Misfit(path, what, hint)
+            # A list may have one item, and a value of a wider type may still fit.
+            is_unlike = source.kind is not target.kind and source.kind is not Kind.LIST
+            is_certain = is_unlike or Mark.LITERAL in source.annotations
+            yield Misfit(path, what, hint, is_certain=is_certain)
 
     def _fields(self, source: Shape, target: Shape, path: tuple[str, ...]) -> Iterator[Misfit]:
         absent = {name: one for name, one in target.fields.items() if name not in source.fields}
@@ -77,15 +81,14 @@ class _Fitting:
                 hint = (
                     f"did you mean {meant}?" if meant else "leave it out, or add it to the schema"
                 )
-                yield Misfit(
-                    at, f"{self._name} has no field {'.'.join(at)}", hint, is_undeclared=True
-                )
+                what = f"{self._name} has no field {'.'.join(at)}"
+                yield Misfit(at, what, hint, is_undeclared=True, is_certain=not target.is_open)
         for name, shape in absent.items():
             if shape.required and not source.is_open:
                 what = (
                     f"{self._name} requires the field {'.'.join((*path, name))}, which is missing"
                 )
-                yield Misfit(path, what, "map a value to it")
+                yield Misfit(path, what, "map a value to it", is_certain=True)
 
 
 def _is_anything(shape: Shape) -> bool:

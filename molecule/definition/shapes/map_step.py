@@ -39,7 +39,9 @@ def _flat_row(settings: Settings, shape: Shape, depth: int) -> Shape:
         return inferred.with_field(row, name, _flat_row(settings, row.fields[name], depth + 1))
     if not row.is_open:
         what = f"{'.'.join(path[:depth]) or 'the input'} has no field {name}"
-        settings.report(("flatten", depth), what, problems.field_hint(name, row.fields))
+        settings.report(
+            ("flatten", depth), what, problems.field_hint(name, row.fields), is_certain=True
+        )
     return UNKNOWN
 
 

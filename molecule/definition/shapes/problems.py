@@ -36,6 +36,8 @@ class Problem:
     hint: str
     excerpt: Excerpt | None = None
     is_in_key: bool = False
+    is_certain: bool = False
+    """Whether it holds for every document, and so refuses a deployment."""
 
 
 def nearest(name: str, names: Collection[str]) -> str:

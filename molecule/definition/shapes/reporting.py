@@ -1,4 +1,4 @@
-"""Turn the problems of a process's shapes into warnings at positions in its file."""
+"""Turn the problems of a process's shapes into findings at positions in its file."""
 
 import re
 from collections.abc import Mapping
@@ -8,16 +8,15 @@ from molecule.component.contract import Table
 from molecule.definition.process.model import ProcessDefinition
 from molecule.definition.shapes import flow
 from molecule.definition.shapes.problems import Excerpt, Problem
-from molecule.definition.syntax.findings import Advisory
+from molecule.definition.syntax.findings import Advisory, Refusal
 from molecule.definition.syntax.safe_yaml import YamlNode, all_nodes
-from molecule.definition.syntax.warning_codes import WarningCode
 from molecule.model.errors import Finding
 
 
 def shape_warnings(
     definition: ProcessDefinition, root: YamlNode, content: bytes, tables: Mapping[str, Table]
 ) -> list[Finding]:
-    """Return the warnings for a process, given its file as YAML and as bytes."""
+    """Return the refusals and the advice for a process, given its file as YAML and as bytes."""
     problems = flow.follow(definition, tables).problems
     if not problems:
         return []
@@ -26,16 +25,8 @@ def shape_warnings(
     for problem in problems:
         where, node = nodes.get((problem.place.line, problem.place.column), ("", root))
         where, position = _locate(problem, where, node, lines)
-        warnings.append(
-            Advisory(
-                definition.file,
-                *position,
-                where,
-                problem.what,
-                problem.hint,
-                WarningCode.SCHEMA_MISMATCH,
-            )
-        )
+        kind = Refusal if problem.is_certain else Advisory
+        warnings.append(kind(definition.file, *position, where, problem.what, problem.hint))
     return sorted(dict.fromkeys(warnings), key=lambda warning: (warning.line, warning.column))
 
 

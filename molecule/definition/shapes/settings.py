@@ -79,10 +79,13 @@ class Settings:
 
     def fit(self, shape: Shape, target: Shape, name: str, keys: Keys) -> None:
         """Report where `shape`, the result of the setting at `keys`, does not fit `target`."""
-        for path, what, hint, is_in_key in islice(fitting.misfits(shape, target, name), self._room):
+        misfits = islice(fitting.misfits(shape, target, name), self._room)
+        for path, what, hint, is_in_key, is_certain in misfits:
             if self.problems is not None:
                 at = (*keys, *path) if keys else ()
-                self.problems.append(Problem(self.place, at, what, hint, is_in_key=is_in_key))
+                self.problems.append(
+                    Problem(self.place, at, what, hint, None, is_in_key, is_certain)
+                )
 
     def require(self, shape: Shape, target: Shape, name: str, key: str) -> None:
         """Report the fields that `target`, the setting `key`, requires and `shape` never has."""
@@ -90,12 +93,24 @@ class Settings:
             for field, declared in target.fields.items():
                 if declared.required and field not in shape.fields and self._room:
                     what = f"{name} requires the field {field}, which is missing"
-                    self.report((key, field), what, field_hint(field, shape.fields))
+                    self.report(
+                        (key, field), what, field_hint(field, shape.fields), is_certain=True
+                    )
 
-    def report(self, keys: Keys, what: str, hint: str, excerpt: Excerpt | None = None) -> None:
+    def report(
+        self,
+        keys: Keys,
+        what: str,
+        hint: str,
+        excerpt: Excerpt | None = None,
+        *,
+        is_certain: bool = False,
+    ) -> None:
         """Record a problem of the setting at `keys`."""
         if self.problems is not None:
-            self.problems.append(Problem(self.place, keys, what, hint, excerpt))
+            self.problems.append(
+                Problem(self.place, keys, what, hint, excerpt, is_certain=is_certain)
+            )
 
     @property
     def _room(self) -> int:

@@ -20,11 +20,20 @@ class OptionalAdvisory(Advisory):
     __slots__ = ()
 
 
+class Refusal(Finding):
+    """Refuses a deployment in every environment, although drafts and tests still run.
+
+    It travels among the warnings. If it has a code, `accept_warnings` can lift it.
+    """
+
+    __slots__ = ()
+
+
 class Findings:
     """The errors and warnings of one file.
 
     Each list holds up to `limit` entries, followed by one that notes the overflow, and by the
-    remaining warnings that have a code.
+    remaining refusals and warnings that have a code.
 
     An error either makes a file unreadable, or is an *admission* error, which only refuses a new
     deployment. With `is_stored`, the file belongs to a stored version, which must always open, so
@@ -67,6 +76,12 @@ class Findings:
         """Record an `Advisory` among the warnings."""
         self._append(self.warnings, Advisory(self.file, *position, where, what, hint, code))
 
+    def refuse_deployment(
+        self, position: tuple[int, int], where: str, what: str, hint: str
+    ) -> None:
+        """Record a `Refusal` for something that is certainly wrong."""
+        self._append(self.warnings, Refusal(self.file, *position, where, what, hint))
+
     def risk(
         self, code: WarningCode, position: tuple[int, int], where: str, what: str, hint: str
     ) -> None:
@@ -86,8 +101,8 @@ class Findings:
         return tuple(sorted(self.warnings, key=_by_position))
 
     def _append(self, to: list[Finding], finding: Finding) -> None:
-        # A strict environment must see every coded warning.
-        if len(to) < self._limit or finding.code:
+        # A deployment must see everything that it may refuse.
+        if len(to) < self._limit or finding.code or isinstance(finding, Refusal):
             to.append(finding)
         elif len(to) == self._limit:
             what = "too many findings; the rest are not shown"

@@ -7,7 +7,6 @@ from typing import Final
 
 from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.safe_yaml import YamlNode
-from molecule.definition.syntax.warning_codes import WarningCode
 from molecule.model.types.exact_number import ExactNumber, exact_fraction
 
 _CODE: Final = re.compile(r"\+[0-9]+|-?0[0-9]+")
@@ -23,27 +22,22 @@ def keep_codes(root: YamlNode, where: str, findings: Findings) -> None:
             findings.warn(position, path, f"{node.text} is read as a string", hint)
             node.value = node.text
         elif _PLAIN_FRACTION.fullmatch(node.text) and node.text != f"{Decimal(repr(node.value)):f}":
-            _warn(path, node, findings)
+            findings.warn(position, path, *_describe(node))
 
 
-def warn(root: YamlNode, where: str, findings: Findings) -> None:
-    """Warn about codes that lose a leading zero or plus sign, and fractions that are rounded."""
+def refuse(root: YamlNode, where: str, findings: Findings) -> None:
+    """Refuse codes that lose a leading zero or plus sign, and fractions that are rounded."""
     for path, node in _numbers(root, where):
         is_rounded = _PLAIN_FRACTION.fullmatch(node.text) and isinstance(
             exact_fraction(node.text), ExactNumber
         )
         if is_rounded or _CODE.fullmatch(node.text):
-            _warn(path, node, findings, WarningCode.MISREAD_NUMBER)
+            findings.refuse_deployment((node.line, node.column), path, *_describe(node))
 
 
-def _warn(path: str, node: YamlNode, findings: Findings, code: str = "") -> None:
-    findings.warn(
-        (node.line, node.column),
-        path,
-        f"{node.text} is read as the number {node.value}",
-        f'write "{node.text}" to keep every character, or {node.value} for the number',
-        code,
-    )
+def _describe(node: YamlNode) -> tuple[str, str]:
+    hint = f'write "{node.text}" to keep every character, or {node.value} for the number'
+    return f"{node.text} is read as the number {node.value}", hint
 
 
 def _numbers(node: YamlNode, where: str) -> Iterator[tuple[str, YamlNode]]:

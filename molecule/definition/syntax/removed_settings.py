@@ -64,6 +64,16 @@ _VALUES: Final = {
 """The removed value of each field that stays, with its upgrade step."""
 
 WARNING_CODES: Final = {
+    **dict.fromkeys(
+        (
+            *("constant_key", "unstable_key", "unstable_version", "unset_variable"),
+            *("literal_expression", "misread_expression", "misread_number", "misread_yaml"),
+            *("schema_mismatch", "wrong_partner"),
+        ),
+        "delete the code, and make the change that `molecule process lint` then asks for",
+    ),
+    "dropped_duplicate": "delete the code, because a repair of the first run delivers the record",
+    "repeated_request": "delete the code, and set `effect: idempotent` on the step",
     "ignored_decision": (
         "delete the code, and set `on_reject: continue` on the approval if rejected documents "
         "must still be sent"

@@ -413,7 +413,7 @@ class ValueReader:
             return None
 
     def _template(self, node: YamlNode, where: str, name: str) -> Template | None:
-        misread_numbers.warn(node, where, self.findings)
+        misread_numbers.refuse(node, where, self.findings)
         try:
             template = compile_template(
                 node.document_value(),

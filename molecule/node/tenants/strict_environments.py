@@ -147,5 +147,5 @@ async def tolerated(
         f"{process} keeps running, but {environment} is strict and will refuse its next version "
         f"unless that fixes or accepts these warnings: {', '.join(codes)}"
         for process in sorted(found)
-        if (codes := sorted({warning.code for warning, _ in found[process]}))
+        if (codes := sorted({one.code for one, _ in found[process] if one.code}))
     ]

@@ -37,7 +37,8 @@ from molecule.model.errors import StepError
             ),
             "in_progress": Field.choice(
                 "Action when an unfinished execution holds the key: treat the document "
-                "as a duplicate, or fail with a retryable error.",
+                "as a duplicate, or fail with a retryable error. If that execution then fails, "
+                "its repair delivers the record.",
                 ("duplicate", "fail"),
                 default="duplicate",
             ),

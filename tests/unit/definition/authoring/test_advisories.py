@@ -17,9 +17,8 @@ QUERY = "{id: q, type: sql.query, connection: d, statement: SELECT 1 AS a}"
 SEND = "id: s, type: as2.send, connection: a, timeout: 5s"
 CATCH = f"catch: [{{steps: [{QUERY}]}}]"
 STEPS = {
-    "no field totl": "{id: m, type: map, to: {a: totl}}",
+    "no field totl": "{id: m, type: map, to: {a: totl ?? 0}}",
     "finds nothing": f"{QUERY}, {{id: r, type: respond, status: 404}}",
-    "repeat a request": f"{{{SEND}, retry: {{max: 1, errors: [transient.unknown]}}}}",
     "must not repeat": f"{{id: t, type: try, retries: 2, body: [{{{SEND}}}], {CATCH}}}",
 }
 
@@ -36,3 +35,15 @@ def test_an_advisory_is_a_warning_only_with_a_named_schema(what):
     assert (inline.faults, inline.warnings) == ((), ())
     assert any(what in each.what for each in inline.suggestions)
     assert any(what in each.what for each in linted("order", STEPS[what]).warnings)
+
+
+@pytest.mark.parametrize("schema", [INLINE, "order"])
+@pytest.mark.parametrize(
+    ("what", "step"),
+    [
+        ("no field totl", "{id: m, type: map, to: {a: totl}}"),
+        ("repeat a request", f"{{{SEND}, retry: {{max: 1, errors: [transient.unknown]}}}}"),
+    ],
+)
+def test_a_certain_mistake_is_an_error_with_any_schema(schema, what, step):
+    assert [what in each.what for each in linted(schema, step).faults] == [True]

@@ -89,12 +89,6 @@ def refusals(trigger, steps, fix, called=()):
         (MANUAL, [DEDUP, REFUNDED], {"reversed_request"}, ONCE_PER),
         (MANUAL, [DEDUP, REFUNDED.replace("desk", "bank")], {"reversed_request"}, ONCE_PER),
         (HOURLY, [READ, DIFF, REFUNDED], {"reversed_request"}, ONCE_PER),
-        (
-            MANUAL,
-            [DEDUP.replace("in_progress: fail", "FIX")],
-            {"dropped_duplicate"},
-            "in_progress: fail",
-        ),
     ],
 )
 def test_a_risk_is_refused_until_it_is_fixed(trigger, steps, codes, fix):

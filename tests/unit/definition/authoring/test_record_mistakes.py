@@ -25,6 +25,12 @@ SAVE = (
     "{id: save, type: sql.upsert, connection: db, table: t, match: id, source_version: at, "
     "values: {id: id, at: %s}}"
 )
+REFUSALS = {
+    "stale_record": "[stale_record]",
+    "unstable_key": "the `once_per` key uses the clock",
+    "constant_key": "the same for all records",
+    "unstable_version": "the source version uses the clock",
+}
 PHRASES = {
     "stale_record": "as first read",
     "unstable_key": "The key uses the clock",
@@ -93,7 +99,8 @@ def lines(trigger, *steps):
 )
 def test_a_risk_is_refused_and_stated(trigger, steps, code):
     expected = {code} if code else set()
-    assert {one.code or one.what for one in check(trigger, steps).faults} == expected
+    faults = check(trigger, steps).faults
+    assert [REFUSALS[code] in str(one) for one in faults] == [True] * len(expected)
     gaps = " ".join(one.text for one in lines(trigger, *steps) if one.topic == "unprotected")
     assert {name for name, phrase in PHRASES.items() if phrase in gaps} == expected
 
@@ -116,7 +123,7 @@ def test_an_approval_that_holds_up_later_runs_is_refused_and_stated(steps, is_bl
 
 def test_a_question_that_differs_in_each_run_is_refused_and_stated():
     steps = [ASK[:-1] + ", show: {at: $now()}}", ALLOWED, BARE]
-    assert {one.code for one in check(MANUAL, steps).faults} == {"unstable_key"}
+    assert ["each run asks" in one.what for one in check(MANUAL, steps).faults] == [True]
     assert any("asks about the same record again" in one.text for one in lines(MANUAL, *steps))
 
 

@@ -17,7 +17,6 @@ MISSING = "https://github.com/jsonata-js/jsonata/issues/476"
 LENGTH = "https://github.com/SoftCreatR/JSONPath/issues/68"
 PICTURES = "https://github.com/jsonata-js/jsonata/issues/656"
 MINUTES = "https://github.com/Unitech/pm2/pull/540"
-EPOCH = "https://github.com/jsonata-js/jsonata/issues/55"
 QUOTED_PARAMETER = "https://github.com/rusqlite/rusqlite/issues/875"
 POSITIONAL = "https://github.com/TryGhost/node-sqlite3/issues/480"
 HABIT = "model-labelled: a habit from YAML, SQL, JavaScript, Python or another integration tool"
@@ -312,9 +311,6 @@ MISTAKES = {
         '/o\n  query: {q: "${$encodeUrlComponent(name)}"}',
         '/o\n  query: {q: "${name}"}',
         "twice",
-    ),
-    "seconds added to milliseconds": Mistake(
-        EPOCH, VALUE, "$toMillis(at) + 24 * 3600", "$toMillis(at) + 24 * 3600 * 1000", "$add_days"
     ),
     "object as a table": Mistake(
         HABIT, VALUE, '{"paid": 1}[status]', '$lookup({"paid": 1}, status)', "$lookup"

@@ -1,4 +1,4 @@
-"""A variable without `${...}` in a template is pointed out, and never fails a lint run."""
+"""A variable without `${...}` in a template is refused."""
 
 import pytest
 
@@ -17,12 +17,13 @@ from tests.fakes.target import registry
         ("$filter=price gt $5.00", 0),
     ],
 )
-def test_a_bare_variable_is_only_a_suggestion(text, count):
+def test_a_bare_variable_is_refused(text, count):
     process = (
         "molecule: 2\nprocess: p\nowner: a@example.com\ntrigger: {type: target.never}\n"
         f"steps: [{{id: m, type: message, value: {{ids: ['{text}']}}}}]"
     )
     result = lint({"processes/p.yaml": process.encode()}, registry(), Limits())
-    assert result.faults == result.warnings == ()
-    expected = ("steps[0].value.ids[0]", "write `${$execution.id}` to insert its value")
-    assert [(one.where, one.hint) for one in result.suggestions] == [expected] * count
+    assert result.suggestions == result.warnings == ()
+    hint = 'write `${$execution.id}` to insert its value, or `${"$execution.id"}` to keep the text'
+    expected = ("steps[0].value.ids[0]", hint)
+    assert [(one.where, one.hint) for one in result.faults] == [expected] * count

@@ -7,10 +7,20 @@ import random
 import pytest
 
 from molecule.config import Limits
+from molecule.definition import package
 from molecule.definition.authoring.lint import lint
 from molecule.rehearsal import suite
 from tests.unit.definition.mistakes import catalogue
-from tests.unit.definition.mistakes.catalogue import BODY, IF, LOG, MISTAKES, ORDERS, TO, VALUE
+from tests.unit.definition.mistakes.catalogue import (
+    BODY,
+    IF,
+    LOG,
+    MISTAKES,
+    ORDERS,
+    PATH,
+    TO,
+    VALUE,
+)
 from tests.unit.rehearsal.case_runner import CONNECTIONS, REGISTRY
 
 HEAD = "molecule: 2\nprocess: p\nowner: me\noptions: {fast_failover: false}\n"
@@ -103,25 +113,63 @@ def test_a_long_calculation_is_not_reported(terms):
     assert reports(VALUE.replace("@@", " + ".join(["total"] * terms))) == []
 
 
-@pytest.mark.parametrize("name", ["n8n braces"])
-def test_a_step_a_block_or_the_process_accepts_a_warning(name):
-    steps = MISTAKES[name].steps.replace("@@", MISTAKES[name].wrong)
-    accepted = "accept_warnings: [literal_expression, misread_expression]"
-    block = f"- id: b\n  type: foreach\n  {accepted}\n  steps:\n  " + steps.replace("\n", "\n  ")
-    assert reports(f"{steps}\n  {accepted}") == []
-    assert reports(block) == []
-    assert reports(steps, head=f"{MANUAL}{accepted}\n") == []
+ENVIRONMENT = b"environment: e\nconnections: {desk: {base_url: 'https://example.com'}}\n"
 
 
-@pytest.mark.parametrize("name", ["n8n braces", "or with a bare value", "# starts a comment"])
-def test_only_a_strict_environment_refuses_a_warning(name):
-    files = repository(MISTAKES[name].steps.replace("@@", MISTAKES[name].wrong))
-    environment = b"environment: e\nconnections: {desk: {base_url: 'https://example.com'}}\n"
-    lenient = lint(files | {"environments/e.yaml": environment}, REGISTRY, Limits())
-    strict = lint(
-        files | {"environments/e.yaml": environment + b"strict: true"}, REGISTRY, Limits()
-    )
-    assert (lenient.faults, lenient.warnings, len(strict.faults)) == ((), (), 1)
+def refusals(steps, head=MANUAL, *, strict=False):
+    files = repository(steps, head) | {
+        "environments/e.yaml": ENVIRONMENT + b"strict: true" * strict
+    }
+    stored = package.build(files, "e", REGISTRY, is_stored=True)
+    assert package.open_package(stored.versions[0].package, stored.environment_settings, REGISTRY)
+    errors = package.build(files, "e", REGISTRY).findings
+    assert set(errors) == set(lint(files, REGISTRY, Limits()).faults)
+    return errors
+
+
+@pytest.mark.parametrize(
+    "name",
+    [
+        *("n8n braces", "OpenAPI path", "or with a bare value", "key in quotes", "leading zero"),
+        *("# starts a comment", "no in a body", "minutes for the month", "date without quotes"),
+    ],
+)
+def test_every_environment_refuses_a_certain_mistake_but_a_stored_version_opens(name):
+    (error,) = refusals(MISTAKES[name].steps.replace("@@", MISTAKES[name].wrong))
+    assert (MISTAKES[name].advice in str(error), error.code) == (True, "")
+
+
+@pytest.mark.parametrize(
+    "name", ["wildcard in a comparison", "zeros on the right", "dotted name for nesting"]
+)
+def test_no_environment_refuses_a_suspicion(name):
+    assert refusals(MISTAKES[name].steps.replace("@@", MISTAKES[name].wrong), strict=True) == ()
+
+
+@pytest.mark.parametrize(
+    ("steps", "text"),
+    [
+        (BODY, """{t: 'Dear ${"{{ name }}"}'}"""),
+        (PATH, """'/orders/${"{id}"}'"""),
+        ("- {id: d, type: dedup, key: @@}", """'("alert")'"""),
+        (TO, "n: 2026 - 12 - 31"),
+        (VALUE, "{(name): name}"),
+        (IF, 'status = "a" or (status = "b" and id > 1)'),
+        (BODY, "{a: 1, b: null}"),
+    ],
+)
+def test_the_language_can_state_what_a_refused_form_may_have_meant(steps, text):
+    assert refusals(steps.replace("@@", text)) == ()
+
+
+def test_a_mistake_in_a_called_process_is_refused_once():
+    called = f"molecule: 2\nprocess: q\ntrigger: {{type: called}}\nsteps:\n{BODY}"
+    files = repository("- {id: c, type: call, process: q}") | {
+        "processes/q.yaml": called.replace("@@", '{zip: 01067, n: "{{ n }}"}').encode(),
+        "environments/e.yaml": ENVIRONMENT,
+    }
+    errors = package.build(files, "e", REGISTRY).findings
+    assert [one.file for one in errors] == ["processes/q.yaml"] * 2
 
 
 def test_lint_knows_the_fields_of_test_cases_and_of_earlier_steps():
