@@ -23,6 +23,7 @@ from molecule.boomi.values import FUNCTIONS
 from molecule.component.registry import discover
 from molecule.definition import package
 from molecule.definition.syntax import keywords
+from molecule.definition.syntax.warning_codes import WarningCode
 
 REPORT_FILE: Final = "boomi-report.md"
 ENVIRONMENT: Final = "dev"
@@ -90,7 +91,7 @@ def translate(components: Sequence[Component], other_files: Sequence[str]) -> Tr
 def _accept_repeats(
     translation: Translation, processes: Mapping[str, tuple[str, dict[str, Any]]]
 ) -> None:
-    """Let each write without a key repeat as it does in Boomi, whose export names no key."""
+    """Accept each risk that Boomi has too, such as a write for which the export names no key."""
     files = {path: text.encode() for path, text in translation.files.items()}
     for refusal in dict.fromkeys(package.read(files, discover(extensions=False)).refusals()):
         if not refusal.code:
@@ -100,10 +101,13 @@ def _accept_repeats(
             process["trigger"]["dedup"] = keywords.NO_DEDUP
             fix = "set `dedup` to the field that identifies a request"
         else:
-            process |= {"accept_warnings": [refusal.code], "steps": process.pop("steps")}
+            codes = list(dict.fromkeys((*process.get("accept_warnings", ()), str(refusal.code))))
+            process |= {"accept_warnings": codes, "steps": process.pop("steps")}
             fix = f"give the step {refusal.where} a key, and remove `accept_warnings`"
         translation.files[refusal.file] = yaml_layout.dump(process)
         reason = "a record that comes again is written again, as in Boomi"
+        if refusal.code != WarningCode.MISSING_ONCE_PER:
+            reason, fix = f"in the step {refusal.where}, {refusal.what}", refusal.hint
         translation.entries.append(ReportEntry(name, "", "process", "review", reason, fix))
 
 

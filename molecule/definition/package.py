@@ -408,6 +408,8 @@ class _Builder:
         if not (self.is_stored or increment.is_partial):
             uses = {record.process: record.name_uses for record in increment.records.values()}
             self.findings += key_names.between(uses, uses)
+            writes = {record.process: record.table_writes for record in increment.records.values()}
+            self.findings += shared_tables.refusals(writes, writes)
         if self.deployed is None and not increment.is_partial:
             self._check_repository(environment, increment.records)
         return tuple(versions[name] for name in sorted(versions))
@@ -549,7 +551,8 @@ class _Builder:
             reported += shape_warnings(definition, root, self.files[file], self.tables)
         mistakes = process_warnings.find(definition, root, limit=self.limits.findings_max)
         advice = [one for one in mistakes if not (one.code or isinstance(one, Refusal))]
-        reported += (one for one in mistakes if one not in advice)
+        asked = {(one.where, one.code) for one in reported if isinstance(one, Refusal) and one.code}
+        reported += (x for x in mistakes if x not in advice and (x.where, x.code) not in asked)
         reported = self._unaccepted(reported, file, root)
         self.warnings += reported
         return (*reported, *advice)

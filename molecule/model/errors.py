@@ -79,7 +79,7 @@ class Finding:
     what: str
     hint: str = ""
     code: str = ""
-    """The stable code of a warning about a possible wrong result."""
+    """The code by which `accept_warnings` states that the result is meant."""
 
     def __str__(self) -> str:
         place = f"{self.file}:{self.line}:{self.column}"
@@ -88,8 +88,8 @@ class Finding:
         return f"{text} [{self.code}]" if self.code else text
 
     def to_json(self) -> dict[str, object]:
-        """Return the fields without `code`, which clients and nodes before 0.8.0 would reject."""
-        return {name: value for name, value in asdict(self).items() if name != "code"}
+        """Return the fields. `code` is left out if it is empty."""
+        return {name: value for name, value in asdict(self).items() if value or name != "code"}
 
 
 class InvalidProcess(InvalidInput):

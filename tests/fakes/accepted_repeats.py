@@ -1,4 +1,4 @@
-"""Let the harnesses deploy writes that have no key, so that tests can observe what those do.
+"""Let the harnesses deploy the writes that only an author can confirm, so that tests observe them.
 
 A deployment refuses such a write until its file accepts the refusal's code. The harnesses add that
 line to the files that a refusal names, as a user would, and leave all other files as they are.
@@ -12,7 +12,11 @@ from molecule.component.registry import Registry
 from molecule.definition import package
 from molecule.definition.resources.build_results import BuildResult
 
-_CODES: Final = "missing_once_per|shared_once_per|blocking_record"
+_CODES: Final = (
+    "missing_once_per|shared_once_per|blocking_record|forgotten_keys|missing_source_version|"
+    "overtaken_write|overwritten_variable|reversed_request|shared_effect_key|shared_prefix|"
+    "stale_record"
+)
 _REFUSED: Final = re.compile(rf"(processes/\S+?\.yaml):\d+:\d+ (?:(?!\\n).)*?\[({_CODES})\]")
 _RETURNED_FILE: Final = re.compile(r"(processes/\S+?\.yaml):\d+:\d+ trigger\.if_same_name: a fail")
 _WATCH: Final = re.compile(r"""(\n +)?"?type"?: "?\w+\.watch"?""")
@@ -22,8 +26,6 @@ _TOP_LEVEL_LIST: Final = re.compile(r"^accept_warnings: \[", re.MULTILINE)
 
 def after(refusal: str, files: Mapping[str, str]) -> dict[str, str] | None:
     """Return the files with the line that an error message asks for, if it does."""
-    # The API's message has no codes, and the advice for a listener does not name one.
-    refusal = refusal.replace("add `dedup: none`", "[missing_once_per]")
     refused = {path: code for path, code in _REFUSED.findall(refusal) if path in files}
     changed = {path: _accepting(files[path], code) for path, code in refused.items()}
     for path in files.keys() & _RETURNED_FILE.findall(refusal):

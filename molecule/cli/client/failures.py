@@ -256,4 +256,5 @@ def _format_finding(finding: dict[str, Any]) -> str:
     location = f"{finding.get('file')}:{finding.get('line')}:{finding.get('column')}"
     where = f" {finding['where']}:" if finding.get("where") else ""
     hint = f" ({finding['hint']})" if finding.get("hint") else ""
-    return f"{location}{where} {finding.get('what')}{hint}"
+    code = f" [{finding['code']}]" if finding.get("code") else ""
+    return f"{location}{where} {finding.get('what')}{hint}{code}"

@@ -1,4 +1,4 @@
-"""Warn about writes through which older data can replace newer data within one process."""
+"""Refuse writes through which older data can replace newer data within one process."""
 
 from collections.abc import Iterator
 from itertools import dropwhile
@@ -7,6 +7,7 @@ from typing import Final
 from molecule.component.file_path_conflicts import WritesFiles
 from molecule.definition.analysis import block_members, step_roles
 from molecule.definition.analysis.record_safety import kept_turns, own_source, turns, write_order
+from molecule.definition.process.accepted_warnings import Question
 from molecule.definition.process.model import ProcessDefinition, StepNode
 from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.warning_codes import WarningCode
@@ -15,39 +16,41 @@ from molecule.model.effect import WriteKind
 
 _NAME_VERSION: Final = "name the record's version, as in `source_version: updated_at`"
 _TAKE_TURNS: Final = "set `options.concurrency.by` to the record's key"
-_ACCEPT: Final = f"set `accept_warnings: [{WarningCode.MISSING_SOURCE_VERSION}]` on this step"
+_NO_RIVALS: Final = "no two executions write the same record"
 _CHANGING: Final = (WriteKind.OVERWRITE, WriteKind.DELETE)
 
 
 def warn(definition: ProcessDefinition, findings: Findings) -> None:
-    """Add the warnings for the steps of a process's own file."""
+    """Add the refusals for the steps of a process's own file."""
     if definition.row_shape or definition.trigger.capabilities.is_called:
         return
     every = block_members.in_place_of_blocks(step_roles.nested(definition.steps))
     writes = [one for one in every if step_roles.delivers(one) and not one.writes.is_private]
     for step in writes:
         if not step.has_source_version and step.place.file == definition.file:
-            for code, what, hint in _mistakes(definition, step, writes):
-                findings.risk(code, (step.place.line, step.place.column), step.path, what, hint)
+            for question in _questions(definition, step, writes):
+                findings.warnings += question.about(definition, step)
 
 
-def _mistakes(
+def _questions(
     definition: ProcessDefinition, step: StepNode, writes: list[StepNode]
-) -> Iterator[tuple[WarningCode, str, str]]:
+) -> Iterator[Question]:
     versioned = (one for one in writes if one.has_source_version and _is_same_target(one, step))
     changes_records = step.writes.kind in _CHANGING and not _is_keyed_by_execution(step)
     is_covered = write_order.has_event_versions(definition)
     if changes_records and not is_covered and (other := next(versioned, None)):
-        yield WarningCode.MISSING_SOURCE_VERSION, *_describe_unversioned(definition, step, other)
+        code = WarningCode.MISSING_SOURCE_VERSION
+        yield Question(code, *_describe_unversioned(definition, step, other))
     if _may_be_overtaken(definition, step):
         what = "a slower execution may replace what a newer one has written here"
-        yield WarningCode.OVERTAKEN_WRITE, what, _TAKE_TURNS
+        yield Question(WarningCode.OVERTAKEN_WRITE, what, _TAKE_TURNS, _NO_RIVALS)
     elif _combines_due_times(definition, step):
         what = (
             "documents that are combined after a wait count from the due time of the first, so "
             "this write may be left out although another of them is newer"
         )
-        yield WarningCode.OVERTAKEN_WRITE, what, "combine the documents before the wait"
+        hint = "combine the documents before the wait"
+        yield Question(WarningCode.OVERTAKEN_WRITE, what, hint, _NO_RIVALS)
 
 
 def _is_keyed_by_execution(step: StepNode) -> bool:
@@ -59,8 +62,8 @@ def _is_keyed_by_execution(step: StepNode) -> bool:
 
 def _describe_unversioned(
     definition: ProcessDefinition, step: StepNode, versioned: StepNode
-) -> tuple[str, str]:
-    """Return the problem and the hint for a write that lacks the version which another one has."""
+) -> tuple[str, str, str]:
+    """Describe a write that lacks the version which another one has."""
     earlier = step_roles.before(definition.steps, step.path)
     between = dropwhile(lambda one: one.path != versioned.path, earlier)
     if combiner := next(filter(step_roles.combines, between), None):
@@ -70,17 +73,12 @@ def _describe_unversioned(
         )
         hint = (
             "if the result is one record, keep its newest version, as in `max: {updated_at: "
-            "updated_at}` of an `aggregate`, and name that in `source_version`; if it has no "
-            "version, as with totals or deletion flags, and the next run corrects an outdated "
-            f"result, {_ACCEPT}"
+            "updated_at}` of an `aggregate`, and name that in `source_version`"
         )
-        return what, hint
+        return what, hint, "it has no version, as with totals, and the next run corrects it"
     what = f"this step still writes a record that {versioned.path!r} has left out as older"
-    hint = (
-        f"{_NAME_VERSION}, or put both steps in a `transaction` that has it; if this step writes "
-        f"something else, such as a log, {_ACCEPT}"
-    )
-    return what, hint
+    hint = f"{_NAME_VERSION}, or put both steps in a `transaction` that has it"
+    return what, hint, "this step writes something else, such as a log"
 
 
 def _is_same_target(first: StepNode, second: StepNode) -> bool:

@@ -8,7 +8,6 @@ from molecule.definition.authoring import (
     list_mistakes,
     order_mistakes,
     overwritten_files,
-    progress_mistakes,
     record_mistakes,
     step_mistakes,
     text_output,
@@ -29,7 +28,6 @@ def find(definition: ProcessDefinition, root: YamlNode, *, limit: int) -> list[F
     overwritten_files.warn(definition, findings)
     combined_files.warn(definition, findings)
     text_output.warn(definition, findings)
-    progress_mistakes.warn(definition, findings)
     order_mistakes.warn(definition, findings)
     record_mistakes.warn(definition, findings)
     return [

@@ -1,90 +1,83 @@
-"""Warn about requests that hold up other records, are outdated, or have a bad key."""
+"""Refuse the requests that are outdated, are taken back or have a bad key."""
 
 from collections.abc import Iterator
 from typing import Final
 
-from molecule.definition.analysis import block_members, step_roles
+from molecule.definition.analysis import block_members, inherited_keys, step_roles
 from molecule.definition.analysis.record_safety import (
     key_advice,
+    key_names,
     own_source,
     record_risks,
     shared_keys,
-    turns,
 )
+from molecule.definition.process.accepted_warnings import Question
 from molecule.definition.process.model import ProcessDefinition, StepNode
-from molecule.definition.syntax.findings import Findings, OptionalAdvisory
+from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.warning_codes import WarningCode
 from molecule.model.runtime.versions.source_profile import SourceProfile
-
-_Mistakes = Iterator[tuple[WarningCode, str, str]]
 
 _VARIES: Final = "uses the clock, a random value or `$execution`"
 
 
 def warn(definition: ProcessDefinition, findings: Findings) -> None:
-    """Add the warnings for a process, including those in the files that it calls."""
+    """Add the findings for a process, including those in the files that it calls."""
     steps = list(step_roles.nested(definition.steps))
-    requests = list(filter(record_risks.is_request, steps))
-    asks = any(one.capabilities.offers_choice for one in steps)
-    source = own_source.find(definition) if requests or asks else None
-    for step in requests:
-        place = (step.place.file, step.place.line, step.place.column)
-        for code, what, hint in _of_request(definition, source, step):
-            findings.warnings.append(OptionalAdvisory(*place, step.path, what, hint, code))
-    for step in steps if source else ():
-        if what := _of_approval(definition, source, step):
-            place = (step.place.file, step.place.line, step.place.column)
-            hint = "name its record, as in `ask_once_per: {invoice: invoice_no}`"
-            code = WarningCode.BLOCKING_RECORD
-            findings.warnings.append(OptionalAdvisory(*place, step.path, what, hint, code))
-    for step, code, what, hint in _of_two_steps(definition):
-        place = (step.place.file, step.place.line, step.place.column)
-        findings.warnings.append(OptionalAdvisory(*place, step.path, what, hint, code))
     for step in block_members.in_place_of_blocks(steps):
         if step.place.file == definition.file:
             for what, hint in _of_keys(definition, step):
                 position = (step.place.line, step.place.column)
                 findings.refuse_deployment(position, step.path, what, hint)
-
-
-def _of_two_steps(
-    definition: ProcessDefinition,
-) -> Iterator[tuple[StepNode, WarningCode, str, str]]:
+    if definition.trigger.capabilities.is_called:
+        return  # Each caller reports the steps that it does not protect.
+    findings.warnings += key_names.within(definition)
     for step, first in shared_keys.find(definition):
         what = (
             f"its `effect_key` can equal that of {first.path!r}, and the step that uses a key "
             "second writes nothing, even in a later run"
         )
-        hint = key_advice.for_shared_key(definition, step)
-        hint += "; accept this warning only if the second step must write nothing"
-        yield step, WarningCode.SHARED_EFFECT_KEY, what, hint
+        hint, intent = key_advice.for_shared_key(definition, step), "only one of them may write"
+        question = Question(WarningCode.SHARED_EFFECT_KEY, what, hint, intent)
+        findings.warnings += question.about(definition, step)
+    for step in steps:
+        if reversing := _unnoticed_reversal(definition, step):
+            what = f"if step {reversing.path} takes this request back, no later run sends it again"
+            hint = f"move step {reversing.id} into this one's `undo`"
+            question = Question(WarningCode.REVERSED_REQUEST, what, hint, "it takes nothing back")
+            findings.warnings += question.about(definition, step)
+    relevant = [x for x in steps if record_risks.is_request(x) or x.capabilities.offers_choice]
+    source = own_source.find(definition) if relevant else None
+    for step in relevant:
+        for question in _of_waits(definition, source, step):
+            findings.warnings += question.about(definition, step)
 
 
-def _of_approval(
+def _unnoticed_reversal(definition: ProcessDefinition, step: StepNode) -> StepNode | None:
+    """Return a write in a `catch` that may be a refund, and after which no execution would ask."""
+    key = definition.progress.inherited.get(step.path)
+    if key is None or key.reversed_by or step.capabilities.notifies_people:
+        return None
+    for one in inherited_keys.writes_in_catches(definition.steps, step):
+        is_outside = one.connection is not None and not one.capabilities.notifies_people
+        if one is not step and (is_outside or one.capabilities.starts_process):
+            return one
+    return None
+
+
+def _of_waits(
     definition: ProcessDefinition, source: SourceProfile | None, step: StepNode
-) -> str:
-    """Return what goes wrong because an approval does not name its record, if anything."""
+) -> Iterator[Question]:
     if record_risks.asks_again(definition, source, step):
-        return "a later run can read a rejected record again, and this step then asks again"
-    if not record_risks.lacks_record_key(definition, source, step):
-        return ""
-    decided = turns.decide(definition, source)
-    is_blocking = decided.takes_turns and not decided.passes_waiting_run
-    return "one undecided approval holds up all later runs, and their records" * is_blocking
-
-
-def _of_request(
-    definition: ProcessDefinition, source: SourceProfile | None, step: StepNode
-) -> _Mistakes:
+        what = "a later run can read a rejected record again, and this step then asks again"
+        hint = "name its record, as in `ask_once_per: {invoice: invoice_no}`"
+        yield Question(WarningCode.BLOCKING_RECORD, what, hint, "each run must ask")
     if wait := record_risks.wait_after_read(definition, source, step):
-        yield (
-            WarningCode.STALE_RECORD,
-            (
-                "the engine cannot repeat this read, so a row that is cancelled or corrected "
-                f"while {wait.path!r} waits is sent as first read"
-            ),
-            "read the row again after the wait and compare it, or mark it as taken before the wait",
+        what = (
+            "the engine cannot repeat this read, so a row that is cancelled or corrected "
+            f"while {wait.path!r} waits is sent as first read"
         )
+        hint = "read the row again after the wait and compare it, or mark it as taken before"
+        yield Question(WarningCode.STALE_RECORD, what, hint, "it must be sent as first read")
 
 
 def _of_keys(definition: ProcessDefinition, step: StepNode) -> Iterator[tuple[str, str]]:

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 
 from molecule.component.purposes import Store
 from molecule.definition.analysis.record_safety import own_source, turns
+from molecule.definition.process.accepted_warnings import Question
 from molecule.definition.process.model import OnError, ProcessDefinition, StateDefinition, StepNode
 from molecule.definition.process.state_usage import CACHE, VARIABLE, Use, reads, written
 from molecule.definition.syntax.findings import Refusal, did_you_mean
@@ -21,18 +22,20 @@ def warnings(definition: ProcessDefinition) -> Iterator[Finding]:
     state, steps = definition.state, list(definition.all_steps())
     if state is None or definition.trigger.capabilities.is_called:
         return
-    for kind, code, found in (
-        (Refusal, "", _unknown_variables(state, steps)),
-        (Refusal, "", _unknown_caches(steps)),
-        (Finding, "", _misspelled_stores(state, steps)),
-        (Finding, WarningCode.OVERWRITTEN_VARIABLE, _overwritten_concurrently(steps)),
-        (Finding, "", _not_kept(state, steps)),  # The execution fails, so no result is wrong.
-        (Finding, WarningCode.OVERWRITTEN_VARIABLE, _overlapping_executions(definition, state)),
+    for kind, found in (
+        (Refusal, _unknown_variables(state, steps)),
+        (Refusal, _unknown_caches(steps)),
+        (Finding, _misspelled_stores(state, steps)),
+        (Finding, _not_kept(state, steps)),  # The execution fails, so no result is wrong.
     ):
         for step, what, hint in found:
             place, where = step.place, f"step {step.id}"
             caller = "" if place.file == definition.file else f", when called by {definition.name}"
-            yield kind(place.file, place.line, place.column, where, what + caller, hint, code)
+            yield kind(place.file, place.line, place.column, where, what + caller, hint)
+    code, intent = WarningCode.OVERWRITTEN_VARIABLE, "any of the values will do"
+    races = (*_overwritten_concurrently(steps), *_overlapping_executions(definition, state))
+    for step, what, hint in races:
+        yield from Question(code, what, hint, intent).about(definition, step)
 
 
 def _read_names(steps: Sequence[StepNode], kind: str) -> set[str]:

@@ -1,16 +1,16 @@
-"""Read `accept_warnings`, by which a process or a step accepts warnings by their codes.
+"""Read `accept_warnings`, by which an author states that a refused or warned-of result is meant.
 
-A warning is accepted in the file that it points to: by the step, by a block around the step, or at
-the top of the file.
+A code is accepted by the step, by a block or a `call` around the step, or at the top of its file.
 """
 
 from collections.abc import Iterator
 from dataclasses import replace
-from typing import Final
+from typing import Final, NamedTuple
 
-from molecule.definition.process.model import ProcessDefinition
+from molecule.definition.analysis import step_roles
+from molecule.definition.process.model import ProcessDefinition, StepNode
 from molecule.definition.syntax import removed_settings
-from molecule.definition.syntax.findings import did_you_mean
+from molecule.definition.syntax.findings import Refusal, did_you_mean
 from molecule.definition.syntax.safe_yaml import YamlNode
 from molecule.definition.syntax.value_reader import ValueReader
 from molecule.definition.syntax.warning_codes import WarningCode
@@ -31,6 +31,32 @@ def check(node: YamlNode, where: str, reader: ValueReader) -> None:
             hint = hint or "copy the code from the brackets at the end of the warning"
             position = (entry.line, entry.column)
             reader.findings.refuse(position, where, f"unknown warning code {code}", hint)
+
+
+def accepts(definition: ProcessDefinition, step: StepNode, code: WarningCode) -> bool:
+    """Return whether a step, or one around it, accepts a code."""
+    steps = (one for one in definition.declared_steps() if code in one.accepted_warnings)
+    return any(one.path == step.path or step_roles.is_inside(step.path, one) for one in steps)
+
+
+class Question(NamedTuple):
+    """A wrong result that only the author can rule out. Every environment refuses it until then."""
+
+    code: WarningCode
+    what: str
+    fix: str
+    intent: str
+    """The case in which the step is right as it is, as a clause that follows "if"."""
+
+    def at(self, place: tuple[str, int, int], where: str) -> Refusal:
+        """Return the refusal for a place that does not accept the code."""
+        hint = f"{self.fix}; if {self.intent}, add `{FIELD}: [{self.code}]` instead"
+        return Refusal(*place, where, self.what, hint, self.code)
+
+    def about(self, definition: ProcessDefinition, step: StepNode) -> list[Refusal]:
+        """Return the refusal of a step, or none if it accepts the code."""
+        place = (step.place.file, step.place.line, step.place.column)
+        return [] if accepts(definition, step, self.code) else [self.at(place, step.path)]
 
 
 def codes_at(root: YamlNode, line: int, column: int) -> set[str]:

@@ -72,7 +72,7 @@ from molecule.definition.process.step_scope import StepScope
 from molecule.definition.process.subprocess_calls import ProcessIndex
 from molecule.definition.process.sync import checks as sync_checks
 from molecule.definition.syntax import keywords, removed_settings, type_suggestions
-from molecule.definition.syntax.findings import Findings
+from molecule.definition.syntax.findings import Findings, Refusal
 from molecule.definition.syntax.safe_yaml import YamlNode, load
 from molecule.definition.syntax.value_reader import ValueReader
 from molecule.model.errors import Finding, UnknownComponent
@@ -134,11 +134,14 @@ def parse_process(
             definition = _ProcessParser(root, reader, steps, auto_batches).read()
         if definition is not None and not findings.errors:
             with nullcontext() if auto_batches else findings.admission():
+                earlier = len(findings.warnings)
                 definition = _with_checked_writes(definition, findings)
+            if auto_batches:  # A refusal must end the optional attempt to batch.
+                findings.errors += (x for x in findings.warnings[earlier:] if type(x) is Refusal)
         errors = findings.in_order()
         if definition is not None and root is not None and not errors:
             not_found_checks.warn(definition, findings)
-            record_key_checks.warn(definition, root, findings)
+            record_key_checks.check(definition, root, findings)
             retry_checks.warn(definition, findings)
         return ParseResult(
             None if errors else definition, errors, findings.warnings_in_order(), root

@@ -23,7 +23,6 @@ from molecule.definition.analysis.record_safety import (
     write_order,
 )
 from molecule.definition.analysis.rereads import repeated_removals
-from molecule.definition.process.checks import record_key_checks
 from molecule.definition.process.model import Options, ProcessDefinition, StepNode
 from molecule.definition.resources.listener_slashes import listener_of
 from molecule.definition.syntax.findings import Refusal
@@ -221,8 +220,7 @@ class ParsedProcess:
     @property
     def refusals(self) -> list[Finding]:
         """The errors that refuse a deployment, although drafts and tests can run."""
-        own = [one for one in self.warnings if isinstance(one, Refusal)]
-        return [*own, *record_key_checks.refusals(self.definition, self.warnings)]
+        return [one for one in self.warnings if isinstance(one, Refusal)]
 
 
 @dataclass(frozen=True, slots=True)

@@ -2,13 +2,14 @@
 
 import re
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Container, Iterator, Mapping, Sequence
 from fnmatch import fnmatchcase
 from itertools import product
 from typing import Final, NamedTuple
 
 from molecule.definition.analysis import step_roles
 from molecule.definition.process import accepted_warnings
+from molecule.definition.process.accepted_warnings import Question
 from molecule.definition.process.model import OrderedWrite, ProcessDefinition, StepNode
 from molecule.definition.syntax.findings import OptionalAdvisory
 from molecule.definition.syntax.safe_yaml import YamlNode
@@ -113,13 +114,9 @@ def warnings(writes: Mapping[str, Sequence[TableWrite]]) -> Iterator[Finding]:
 def by_process(writes: Mapping[str, Sequence[TableWrite]]) -> Iterator[tuple[str, Finding]]:
     """Yield each of the `warnings` with its process."""
     tables: dict[tuple[str, str], list[tuple[str, TableWrite]]] = defaultdict(list)
-    replicas: dict[tuple[str, str], list[tuple[str, TableWrite]]] = defaultdict(list)
     for process, own in writes.items():
-        for write in own:
-            group = replicas if write.copies else tables
-            group[write.connection, write.table].append((process, write))
-    for writers in replicas.values():
-        yield from _prefix_warnings(writers)
+        for write in (one for one in own if not one.copies):
+            tables[write.connection, write.table].append((process, write))
     for writers in tables.values():
         # Thousands of processes may share a table, but they have few different sets of columns.
         kinds = _two_of_each_kind(writers)
@@ -156,19 +153,24 @@ def _caused_risk(write: TableWrite, process: str, cause: TableWrite) -> tuple[st
     return _risk(write, process, cause)
 
 
-def _prefix_warnings(writers: Sequence[tuple[str, TableWrite]]) -> Iterator[tuple[str, Finding]]:
-    for process, write in (one for one in writers if not one[1].is_accepted):
+def refusals(writes: Mapping[str, Sequence[TableWrite]], new: Container[str]) -> Iterator[Finding]:
+    """Yield an error for each `new` replication that may overwrite the tables of another."""
+    writers = [(process, one) for process, own in writes.items() for one in own if one.copies]
+    for process, write in (one for one in writers if one[0] in new and not one[1].is_accepted):
         rivals = (name for name, other in writers if name != process and _may_meet(write, other))
         if rival := next(rivals, ""):
             what = (
                 f"the replication {rival} may write tables of the same names, and overwrite these"
             )
             hint = "give each replication's trigger a `prefix` of its own"
-            yield process, OptionalAdvisory(*write.place, write.step, what, hint, _PREFIX_CODE)
+            question = Question(_PREFIX_CODE, what, hint, "no table has the same name in both")
+            yield question.at(write.place, write.step)
 
 
 def _may_meet(one: TableWrite, other: TableWrite) -> bool:
     """Return whether two replications may select tables of the same name."""
+    if (one.connection, one.table) != (other.connection, other.table):
+        return False
     own, theirs = ([x for x in each.copies if not x.startswith("!")] for each in (one, other))
     for pair in product(own, theirs):
         if name := next((each for each in pair if not _WILDCARD.search(each)), ""):

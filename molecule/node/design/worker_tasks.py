@@ -57,7 +57,10 @@ class WorkerTasks:
             self._pending -= 1
         if found := reply.findings:
             raise InvalidProcess(
-                tuple(Finding(f.file, f.line, f.column, f.where, f.what, f.hint) for f in found)
+                tuple(
+                    Finding(f.file, f.line, f.column, f.where, f.what, f.hint, f.code)
+                    for f in found
+                )
             )
         if reply.code == Unavailable.code:
             raise Unavailable(reply.message)

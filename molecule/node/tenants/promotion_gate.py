@@ -25,7 +25,7 @@ from molecule.node.queries.deployed.source_files import SourceQueries
 from molecule.node.replication import rejections
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.replication.proposer import GroupResult
-from molecule.node.tenants import promotion_diffs, shared_key_names, strict_environments
+from molecule.node.tenants import promotion_diffs, shared_names, strict_environments
 from molecule.node.tenants.change_set_store import ChangeSetStore, new_id
 from molecule.node.tenants.promotion_checks import VersionChecker
 from molecule.node.tenants.replay_findings import ReplayCheck
@@ -141,7 +141,7 @@ class PromotionGate:
         if not versions:
             return
         if proposal.action != "rollback" and proposal.actor.kind is not ActorKind.HUB:
-            await shared_key_names.require_own(
+            await shared_names.require_own(
                 self._state(),
                 self._sources,
                 environment,

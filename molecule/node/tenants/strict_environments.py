@@ -4,7 +4,7 @@ A version that is already active is never refused, so turning `strict` on stops 
 """
 
 from collections.abc import Collection, Mapping
-from typing import Final, NamedTuple
+from typing import Final
 
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.definition.process import accepted_warnings
@@ -15,18 +15,9 @@ from molecule.definition.syntax.warning_codes import WarningCode
 from molecule.model.errors import Finding, InvalidProcess
 from molecule.node.access import visibility
 from molecule.node.queries.deployed.source_files import SourceQueries
+from molecule.node.tenants.shared_names import table_writes
 
 _REFUSALS_MAX: Final = 100
-
-
-class StepWarning(NamedTuple):
-    """A coded warning that depends on the cluster's state, so that no build can find it."""
-
-    code: WarningCode
-    step: str
-    """The path of the step, or "" for the whole process."""
-    what: str
-    hint: str
 
 
 async def require_accepted(
@@ -72,13 +63,13 @@ async def _find(
         version = state.versions[deployment.process, deployment.version]
         if any(gate.connection in connections for gate in version.gates):
             package = await sources.package(version)
-            active[deployment.process] = await _table_writes(sources, package)
+            active[deployment.process] = await table_writes(sources, package)
     staying = {
         name: own for name, own in active.items() if name not in packages and name not in changed
     }
     writes |= staying
     for process, package in others.items():
-        writes[process] = await _table_writes(sources, package)
+        writes[process] = await table_writes(sources, package)
     for process, warning in shared_tables.by_process(writes):
         if process in found:
             found[process].append((warning, warning.where.rpartition("/")[2]))
@@ -90,38 +81,10 @@ async def _find(
     return found
 
 
-async def _table_writes(sources: SourceQueries, package: bytes) -> list[TableWrite]:
-    return [TableWrite(*each) for each in (await sources.coded_warnings(package))["table_writes"]]
-
-
 async def of_version(sources: SourceQueries, package: bytes) -> list[Finding]:
     """Return the coded warnings that a version does not accept."""
     entries = (await sources.coded_warnings(package))["warnings"]
     return [Finding(**entry["finding"]) for entry in entries]
-
-
-async def review(
-    sources: SourceQueries,
-    environment: str,
-    settings: bytes,
-    package: bytes,
-    warnings: Collection[StepWarning],
-) -> list[str]:
-    """Return the text of each warning that a new version does not accept.
-
-    Raises `InvalidProcess` instead if `settings`, which the version would run with, are strict.
-    """
-    steps = (await sources.coded_warnings(package))["steps"] if warnings else {}
-    found = []
-    for code, path, what, hint in warnings:
-        step = steps.get(path, steps[""])
-        if code not in step["accepted"]:
-            file, line, column = step["place"]
-            found.append((Finding(file, line, column, path, what, hint, code), step["id"]))
-    if found and is_strict(settings):
-        refusals = (accepted_warnings.refusal(*each, environment) for each in found)
-        raise InvalidProcess(tuple(refusals))
-    return [str(warning) for warning, _ in found]
 
 
 async def tolerated(

@@ -15,7 +15,8 @@ async def test_a_rollout_is_strict_and_a_rollback_reaches_the_site(tmp_path):
 
         async def version_at_site():
             await rollout(hybrid, "prod", "complete")
-            (process,) = (await east.read("processes"))["items"]
+            listed = (await east.read("processes"))["items"]
+            (process,) = (one for one in listed if one["process"] == "job")
             return process["version"]
 
         await attach(hybrid, "prod", sites=["east"])
@@ -25,8 +26,8 @@ async def test_a_rollout_is_strict_and_a_rollback_reaches_the_site(tmp_path):
         assert await version_at_site() == risky
         assert (await east.read("environments/prod/switches"))["strict"]
 
-        refused = await apply(hub, "prod", repository(RISKY.replace("1h", "2h"))["files"])
-        assert "[dropped_duplicate]" in refused.json()["detail"]
+        refused = await apply(hub, "prod", repository(RISKY.replace("1m", "2m"))["files"])
+        assert "[shared_table]" in refused.json()["detail"]
         await hub.deployed(repository(SAFE)["files"], "prod")
         assert await version_at_site() != risky
         assert (await hub.post(f"{API}/processes/job/rollback", {"environment": "prod"})).is_success

@@ -108,7 +108,7 @@ async def test_refused_rows_are_dead_letters_and_the_others_commit_once(lake, ba
     assert [one.outcome({"e1": "COMPLETED"}) for one in traced] == ["rejected", "delivered"]
 
 
-@pytest.mark.parametrize("more", ["", "key: [n]", "effect_key: \"'file'\""])
+@pytest.mark.parametrize("more", ["", "key: [n]", "effect_key: \"('file')\""])
 async def test_a_redriven_row_is_written_once_although_its_list_was(lake, more):
     outcome = await lake.load(READ, write(more), rows=WITH_BAD).outcome()
     corrected = replace(outcome.dead_letters[0][0], value={"n": "20"})

@@ -39,7 +39,7 @@ function describe({ message, fix, path, code, severity }: Schema<"FindingShape">
   // Some messages have the field as their subject.
   const subject = /^(must|needs|is|has) /.test(message) ? `${path.split(".").at(-1)} ` : "";
   const text = subject + (fix ? `${message}${/^[A-Z]/.test(fix) ? "." : ";"} ${fix}` : message);
-  // The error of a strict environment already says how to accept its code.
+  // An error already says how to accept its code.
   const acceptance = code && severity === "warning" ? ` Its code is \`${code}\`.` : "";
   return (/[.?!]$/.test(text) ? text : `${text}.`) + acceptance;
 }

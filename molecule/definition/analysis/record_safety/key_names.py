@@ -11,6 +11,8 @@ from typing import Final, NamedTuple
 
 from molecule.definition.analysis import step_roles
 from molecule.definition.analysis.record_safety import key_advice
+from molecule.definition.process import accepted_warnings
+from molecule.definition.process.accepted_warnings import Question
 from molecule.definition.process.model import ProcessDefinition, StepNode
 from molecule.definition.syntax.warning_codes import WarningCode
 from molecule.expression.template import StringTemplate, Template
@@ -81,20 +83,13 @@ def between(uses: Mapping[str, Sequence[NameUse]], new: Collection[str]) -> Iter
 
 
 def _error(use: NameUse, what: str) -> Finding:
-    hint = (
-        f"give this step a name of its own, as in {use.own_setting}; if only one of them may send "
-        f"a record, add `accept_warnings: [{_CODE}]` instead"
-    )
-    return Finding(*use.place, use.step, what, hint, _CODE)
+    hint = f"give this step a name of its own, as in {use.own_setting}"
+    return Question(_CODE, what, hint, "only one of them may send a record").at(use.place, use.step)
 
 
 def _uses(definition: ProcessDefinition) -> Iterator[tuple[StepNode, NameUse]]:
-    steps = list(definition.all_steps())
-    accepting = [one for one in steps if _CODE in one.accepted_warnings]
-    for step in steps:
-        if (setting := step.once_per) is None:
-            continue
-        if any(one is step or step_roles.is_inside(step.path, one) for one in accepting):
+    for step in definition.all_steps():
+        if (setting := step.once_per) is None or accepted_warnings.accepts(definition, step, _CODE):
             continue
         place = (step.place.file, step.place.line, step.place.column)
         own = key_advice.once_per(definition, step, setting.key.source.strip())

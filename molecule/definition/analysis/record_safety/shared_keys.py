@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 
-from molecule.definition.analysis import rereads, step_roles
+from molecule.definition.analysis import rereads
 from molecule.definition.process.model import ProcessDefinition, StepNode
 from molecule.expression.expression import Expression
 from molecule.expression.template import Template
@@ -24,19 +24,6 @@ def find(definition: ProcessDefinition) -> Iterator[tuple[StepNode, StepNode]]:
         # A process that is called twice has one step in two places.
         if first.place != step.place:
             yield step, first
-
-
-def certain(definition: ProcessDefinition) -> Iterator[StepNode]:
-    """Yield each such step that follows the other one, and has the very same key."""
-    for step, first in find(definition):
-        if _tokens(step) == _tokens(first) and first in step_roles.before(
-            definition.steps, step.path
-        ):
-            yield step
-
-
-def _tokens(step: StepNode) -> list[str]:
-    return [one.text for one in tokenize(step.effect_key.source)] if step.effect_key else []
 
 
 def _is_deduplicated_by_target(step: StepNode) -> bool:

@@ -3,6 +3,7 @@
 from typing import Final
 
 from molecule.definition.analysis import step_roles
+from molecule.definition.process.accepted_warnings import Question
 from molecule.definition.process.model import ProcessDefinition, StepNode
 from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.warning_codes import WarningCode
@@ -16,16 +17,9 @@ def check(definition: ProcessDefinition, findings: Findings) -> None:
     puts = {path for one in definition.progress.bookmarks.values() for path in one.puts}
     every = list(step_roles.nested(definition.steps)) if puts else []
     for step in (one for one in every if one.path in puts and _is_early(definition, one)):
-        around = [one for one in every if one is step or step_roles.is_inside(step.path, one)]
-        if any(_CODE in one.accepted_warnings for one in around):
-            continue
-        # The write may be in the caller of the step's own file.
-        *_, own = (one for one in around if one.place.file == definition.file)
-        hint = (
-            f"move the step {step.path!r} after the write, or use a persistent variable; if a "
-            f"failed run must store the value too, add `accept_warnings: [{_CODE}]`"
-        )
-        findings.refuse((own.place.line, own.place.column), own.path, _WHAT, hint)
+        hint = f"move the step {step.path!r} after the write, or use a persistent variable"
+        question = Question(_CODE, _WHAT, hint, "a failed run must store the value too")
+        findings.warnings += question.about(definition, step)
 
 
 def _is_early(definition: ProcessDefinition, put: StepNode) -> bool:

@@ -4,50 +4,39 @@ from typing import Final
 
 from molecule.definition.analysis import block_members, step_roles
 from molecule.definition.analysis.record_safety import write_order
+from molecule.definition.process.accepted_warnings import Question
 from molecule.definition.process.model import ProcessDefinition, StepNode
 from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.warning_codes import WarningCode
 from molecule.model.effect import WriteKind
 
 _CODE: Final = WarningCode.MISSING_SOURCE_VERSION
-_ACCEPT: Final = f"`accept_warnings: [{_CODE}]`"
 
 
 def check(definition: ProcessDefinition, findings: Findings) -> None:
-    """Refuse such a write. A message only gets a warning, because its receiver may compare."""
+    """Refuse such a write."""
     if definition.trigger.capabilities.serves_api:
         _check_partial_events(definition, findings)
     if not write_order.has_event_versions(definition):
         return
-    every = list(step_roles.nested(definition.steps))
-    for step in block_members.in_place_of_blocks(every):
-        around = [one for one in every if one is step or step_roles.is_inside(step.path, one)]
-        if not _is_exposed(definition, step) or any(_CODE in x.accepted_warnings for x in around):
-            continue
-        # A called process does not know its caller's trigger, so the caller gets the finding.
-        *_, own = (one for one in around if one.place.file == definition.file)
-        where = "here" if own is step else f"in the step {step.path!r} of {step.place.file}"
-        what = f"an old event that arrives late may replace what a newer one has written {where}"
-        place = (own.place.line, own.place.column)
-        if step.capabilities.hands_over or step.writes.ordering_key:
-            hint = f"pass on `$trigger.record.version` for the receiver to compare; add {_ACCEPT}"
-            findings.risk(_CODE, place, own.path, what, hint)
-        else:
-            findings.refuse(place, own.path, what, _hint(definition, step))
+    what = "an old event that arrives late may replace what a newer one has written here"
+    for step in block_members.in_place_of_blocks(step_roles.nested(definition.steps)):
+        if _is_exposed(definition, step):
+            question = Question(_CODE, what, *_advice(definition, step))
+            findings.warnings += question.about(definition, step)
 
 
 def _check_partial_events(definition: ProcessDefinition, findings: Findings) -> None:
     """Refuse a step's own version for partial events, because it leaves a late one out whole."""
     for step in definition.declared_steps():
-        is_own = step.has_source_version and step.place.file == definition.file
-        if not is_own or _CODE in step.accepted_warnings:
+        if not step.has_source_version or step.place.file != definition.file:
             continue
         mappings = (step, *step_roles.before(definition.steps, step.path))
         if any("partial" in one.config and one.config.anything("partial") for one in mappings):
             what = "a late event would be left out with the fields that no newer event has sent"
             hint = "move `source_version` to the trigger, which compares each field by itself"
-            place = (step.place.line, step.place.column)
-            findings.refuse(place, f"{step.path}.source_version", what, hint)
+            question = Question(_CODE, what, hint, "a late event must change nothing")
+            findings.warnings += question.about(definition, step)
 
 
 def _is_exposed(definition: ProcessDefinition, step: StepNode) -> bool:
@@ -60,18 +49,24 @@ def _is_exposed(definition: ProcessDefinition, step: StepNode) -> bool:
     return not (is_order_free or step.once_per or step.effect_key)
 
 
-def _hint(definition: ProcessDefinition, step: StepNode) -> str:
-    otherwise = f"if every event must be applied, add {_ACCEPT}"
+def _advice(definition: ProcessDefinition, step: StepNode) -> tuple[str, str]:
+    if step.capabilities.hands_over or step.writes.ordering_key:
+        intent = "the receiver compares `$trigger.record.version`, or needs every event"
+        return "write the record in this process", intent
+    return _fix(definition, step), "every event must be applied"
+
+
+def _fix(definition: ProcessDefinition, step: StepNode) -> str:
     if plan := definition.write_order.writes.get(step.path):
         reason = plan.opacity_reason if plan.is_opaque else "other steps depend on it"
         version = "updated_at" if plan.is_tabular else "$trigger.record.version"
         return (
             f"the write is not left out by itself, because {reason}; to leave it out, name its "
-            f"version, as in `source_version: {version}`; {otherwise}"
+            f"version, as in `source_version: {version}`"
         )
     if step.joins_rows or step.writes.is_tabular:
-        return f"use a step that names its rows, such as `sql.upsert`; {otherwise}"
+        return "use a step that names its rows, such as `sql.upsert`"
     return (
         "if the step changes a record, name it, as in `record_key: {order: id}`; if it adds one, "
-        f"set `once_per`; {otherwise}"
+        "set `once_per`"
     )

@@ -9,6 +9,7 @@ from typing import Final
 
 from molecule.definition.analysis import step_roles
 from molecule.definition.analysis.record_safety import own_source, record_risks
+from molecule.definition.process.accepted_warnings import Question
 from molecule.definition.process.model import OutputMode, ProcessDefinition, StepNode
 from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.warning_codes import WarningCode
@@ -24,18 +25,13 @@ def check(definition: ProcessDefinition, findings: Findings) -> None:
     if any(one.capabilities.sends_signal for one in every):
         return  # The process passes its later events to the execution that waits.
     for step in every:
-        around = [one for one in every if one is step or step_roles.is_inside(step.path, one)]
-        if not _is_exposed(definition, step) or any(_CODE in x.accepted_warnings for x in around):
-            continue
-        if wait := _wait_before(definition, step):
-            # A called process does not know its caller's trigger, so the caller gets the finding.
-            *_, own = (one for one in around if one.place.file == definition.file)
+        if _is_exposed(definition, step) and (wait := _wait_before(definition, step)):
             what = (
                 f"if the record is cancelled or corrected while {wait.path!r} waits, its former "
                 "state is still sent"
             )
-            place = (own.place.line, own.place.column)
-            findings.refuse(place, own.path, what, _hint(definition, every))
+            question = Question(_CODE, what, _hint(definition, every), "every event must be sent")
+            findings.warnings += question.about(definition, step)
 
 
 def _is_exposed(definition: ProcessDefinition, step: StepNode) -> bool:
@@ -82,14 +78,11 @@ def _marks(definition: ProcessDefinition, step: StepNode) -> bool:
 
 
 def _hint(definition: ProcessDefinition, every: list[StepNode]) -> str:
-    otherwise = f"if every event must be sent, add `accept_warnings: [{_CODE}]` to this step"
     writes = list(filter(step_roles.delivers, every))
     # A mark is a newer event itself, and would cancel the writes after it.
     if definition.has_undo or any(_marks(definition, one) for one in writes[:-1]):
-        return (
-            f"read the record again after the wait, and go on only if it is unchanged; {otherwise}"
-        )
+        return "read the record again after the wait, and go on only if it is unchanged"
     key = definition.trigger.capabilities.event_key
     by = key if key.isidentifier() else json.dumps(key, ensure_ascii=False)
     line = f"options: {{concurrency: {{by: {by}}}, overlap: replace}}"
-    return f"to let a newer event of the record replace the earlier one, add `{line}`; {otherwise}"
+    return f"to let a newer event of the record replace the earlier one, add `{line}`"

@@ -1,10 +1,6 @@
-"""Require a key where a later run can bring a record that a write has already applied.
+"""Require a key where a later run can bring a record that a write has already applied."""
 
-The parser reports warnings, so that drafts and tests still run. A deployment refuses them.
-"""
-
-from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import replace
+from collections.abc import Iterator
 from functools import partial
 from typing import Final, NamedTuple
 
@@ -12,22 +8,19 @@ from molecule.component.data_flow import Extent, Records
 from molecule.definition.analysis import inherited_keys, step_roles
 from molecule.definition.analysis.record_safety import (
     key_advice,
-    key_names,
     own_source,
-    record_risks,
-    shared_keys,
 )
+from molecule.definition.process import accepted_warnings
+from molecule.definition.process.accepted_warnings import Question
 from molecule.definition.process.model import ProcessDefinition, StepNode
-from molecule.definition.syntax.findings import Findings, OptionalAdvisory
+from molecule.definition.syntax.findings import Findings, Refusal
 from molecule.definition.syntax.safe_yaml import YamlNode
 from molecule.definition.syntax.warning_codes import WarningCode
 from molecule.formats.records import SINGLE_RECORD_FORMATS
 from molecule.model.effect import Effect, WriteKind
-from molecule.model.errors import Finding
 from molecule.model.runtime.versions.source_profile import SourceProfile
 
 _CODE: Final = WarningCode.MISSING_ONCE_PER
-_ACCEPTANCE: Final = f"if a repeat is meant, add `accept_warnings: [{_CODE}]` instead"
 _LISTENER_HINT: Final = (
     "name the field that identifies a request, as in `dedup: id`, or add `dedup: none` if callers "
     "send an Idempotency-Key or never resend"
@@ -44,8 +37,10 @@ class _Repeat(NamedTuple):
     """Whether the record comes again whenever it changes, so that its key alone is too coarse."""
 
 
-def warn(definition: ProcessDefinition, root: YamlNode, findings: Findings) -> None:
-    """Add a warning for each such write, also in the processes that this one calls."""
+def check(definition: ProcessDefinition, root: YamlNode, findings: Findings) -> None:
+    """Refuse each such write, also in the processes that this one calls."""
+    if definition.trigger.capabilities.is_called:
+        return  # Each caller reports the steps that it does not protect.
     steps = list(step_roles.nested(definition.steps))
     unkeyed = [one for one in steps if _lacks_key(definition, one)]
     source = own_source.find(definition) if unkeyed else None
@@ -58,39 +53,13 @@ def warn(definition: ProcessDefinition, root: YamlNode, findings: Findings) -> N
     dispatches = filter(partial(_dispatches_file_again, definition), definition.all_steps())
     found += ((step, what, _DISPATCH_HINT) for step in dispatches)
     for step, what, hint in found:
-        place = (step.place.file, step.place.line, step.place.column)
-        findings.warnings.append(OptionalAdvisory(*place, step.path, what, hint, _CODE))
+        question = Question(_CODE, what, hint, "a repeat is meant")
+        findings.warnings += question.about(definition, step)
     if write := _repeated_by_resend(definition, root, steps):
         what = f"if the caller sends a request again, the step {write.path!r} repeats its write"
         trigger = definition.trigger.place
-        findings.risk(_CODE, (trigger.line, trigger.column), "trigger", what, _LISTENER_HINT)
-
-
-def refusals(definition: ProcessDefinition, warnings: Sequence[Finding]) -> list[Finding]:
-    """Return the errors with which a deployment refuses a process that has these warnings."""
-    if definition.trigger.capabilities.is_called:
-        return []  # Each caller reports the steps that it does not protect.
-    colliding = {step.path for step in shared_keys.certain(definition)}
-    refused = [
-        replace(one, hint=f"{one.hint}; {_ACCEPTANCE}")
-        if one.code == _CODE and one.where != "trigger"
-        else one
-        for one in warnings
-        if one.code == _CODE
-        or (one.code == WarningCode.SHARED_EFFECT_KEY and one.where in colliding)
-    ]
-    return [*refused, *_repeated_questions(definition, warnings), *key_names.within(definition)]
-
-
-def _repeated_questions(
-    definition: ProcessDefinition, warnings: Iterable[Finding]
-) -> Iterator[Finding]:
-    code = WarningCode.BLOCKING_RECORD
-    for warning in (one for one in warnings if one.code == code):
-        step = next(one for one in definition.all_steps() if one.path == warning.where)
-        if record_risks.asks_again(definition, own_source.find(definition), step):
-            acceptance = f"if each run must ask, add `accept_warnings: [{code}]` instead"
-            yield replace(warning, hint=f"{warning.hint}; {acceptance}")
+        place = (definition.file, trigger.line, trigger.column)
+        findings.warnings.append(Refusal(*place, "trigger", what, _LISTENER_HINT, _CODE))
 
 
 def _repeated_by_resend(
@@ -102,13 +71,12 @@ def _repeated_by_resend(
         return None
     if trigger.config.has("dedup") or "dedup" in root.items["trigger"].items:
         return None
-    accepting = [one for one in steps if _CODE in one.accepted_warnings]
     for step in steps:
         hands_on = step.capabilities.starts_process or step.writes.kind is WriteKind.SEND
         is_unkeyed = step.spec.inside and hands_on and step.effect_key is None
         if not ((is_unkeyed and _may_repeat(definition, step)) or _lacks_key(definition, step)):
             continue
-        if any(one is step or step_roles.is_inside(step.path, one) for one in accepting):
+        if accepted_warnings.accepts(definition, step, _CODE):
             continue
         earlier = step_roles.before(definition.steps, step.path)
         if not any(inherited_keys.is_tracker(one) or _unpacks_once(one) for one in earlier):

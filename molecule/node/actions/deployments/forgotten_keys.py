@@ -1,20 +1,19 @@
-"""Warn if a new version no longer recognises the records that its `once_per` steps have sent."""
+"""Refuse a new version that does not recognise the records that `once_per` steps have sent."""
 
 from collections.abc import Iterator, Sequence
 from typing import Final, NamedTuple
 
 from molecule.access.policy import Actor, ActorKind
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.definition.process.accepted_warnings import Question
 from molecule.definition.syntax.warning_codes import WarningCode
+from molecule.model.errors import InvalidProcess
 from molecule.model.naming.ids import ProcessName
 from molecule.node.clocks.time_slices import in_slices
 from molecule.node.queries.deployed.source_files import SourceQueries
-from molecule.node.tenants import strict_environments
-from molecule.node.tenants.strict_environments import StepWarning
 from molecule.wire.v1 import worker_pb2 as w
 
 _SENT_AGAIN: Final = "so a record that was already sent is sent again if it comes back"
-_UNLESS: Final = "unless no such record can come back"
 
 
 class Write(NamedTuple):
@@ -40,15 +39,17 @@ async def for_build(
     environment: str,
     build: w.WorkerReply,
 ) -> list[str]:
-    """Return the warnings for the versions of an `apply`, or raise in a strict environment."""
+    """Check the versions of an `apply`, as `for_version` does."""
     # A hub has checked each edit, but a site may skip versions or receive a rollback.
-    settings = b"" if actor.kind is ActorKind.HUB else build.environment_settings
+    only_warns = actor.kind is ActorKind.HUB
     warnings = []
     async for built in in_slices(build.versions):
         deployed = state.deployments.get((environment, ProcessName(built.process)))
         if deployed is not None and deployed.version != built.version:
             name = (environment, deployed.process)
-            warnings += await for_version(state, sources, name, built.package, settings)
+            warnings += await for_version(
+                state, sources, name, built.package, only_warns=only_warns
+            )
     return warnings
 
 
@@ -57,34 +58,40 @@ async def for_version(
     sources: SourceQueries,
     name: tuple[str, ProcessName],
     package: bytes,
-    settings: bytes,
+    *,
+    only_warns: bool,
 ) -> list[str]:
-    """Return the warnings for a package that replaces a deployment, or raise if it is strict.
+    """Raise `InvalidProcess` if a package forgets a deployment's keys, or return the warnings.
 
-    A deleted deployment counts, because its keys outlive it. Empty `settings` are never strict.
+    A deleted deployment counts, because its keys outlive it.
     """
     deployed = state.deployments.get(name)
     version = state.versions.get((deployed.process, deployed.version)) if deployed else None
     former = await sources.package(version) if version else b""
     if b"once_per" not in former or former == package:
         return []
-    before, after = [
-        [Write(**one) for one in (await sources.coded_warnings(each))["writes"]]
-        for each in (former, package)
-    ]
-    warnings = list(dict.fromkeys(compare(before, after)))
-    return await strict_environments.review(sources, name[0], settings, package, warnings)
+    described = [await sources.coded_warnings(each) for each in (former, package)]
+    before, after = ([Write(**one) for one in each["writes"]] for each in described)
+    steps, refusals = described[1]["steps"], []
+    for path, question in dict.fromkeys(compare(before, after)):
+        step = steps.get(path, steps[""])
+        if question.code not in step["accepted"]:
+            refusals.append(question.at(step["place"], path))
+    if refusals and not only_warns:
+        raise InvalidProcess(tuple(refusals))
+    return list(map(str, refusals))
 
 
-def compare(before: Sequence[Write], after: Sequence[Write]) -> Iterator[StepWarning]:
-    """Yield a warning for each step that takes the place of one with `once_per`, but not its keys.
+def compare(before: Sequence[Write], after: Sequence[Write]) -> Iterator[tuple[str, Question]]:
+    """Yield each step that takes the place of one with `once_per`, but not its keys.
 
     A step that is removed without a successor sends nothing, so it needs no keys.
     """
     for old in (one for one in before if one.name):
         for new in _successors(old, before, after):
             if problem := _problem(old, new):
-                yield StepWarning(WarningCode.FORGOTTEN_KEYS, new.step, *problem)
+                intent = "no such record can come back, or its key stays the same"
+                yield new.step, Question(WarningCode.FORGOTTEN_KEYS, *problem, intent)
 
 
 def _successors(old: Write, before: Sequence[Write], after: Sequence[Write]) -> list[Write]:
@@ -103,18 +110,18 @@ def _successors(old: Write, before: Sequence[Write], after: Sequence[Write]) -> 
 
 def _problem(old: Write, new: Write) -> tuple[str, str] | None:
     """Return what the new step forgets, and the fix."""
-    hint = f"keep {old.setting}, {_UNLESS}"
+    hint = f"keep {old.setting}"
     if not new.name and new.step != old.step:
         what = f"has no `once_per`, but may replace step {old.step}, which had one"
-        return f"{what}, {_SENT_AGAIN}", f"add {old.setting} if it does, {_UNLESS}"
+        return f"{what}, {_SENT_AGAIN}", f"add {old.setting} if it does"
     if not new.name:
         return f"`once_per` was removed, {_SENT_AGAIN}", hint
     if new.name != old.name:
         return f"the name of `once_per` changes from {old.name} to {new.name}, {_SENT_AGAIN}", hint
     if new.tokens != old.tokens:
         what = f"the key of `once_per` changes from `{old.key}` to `{new.key}`, {_SENT_AGAIN}"
-        return what, f"keep {old.setting}, unless both give the same values or no record comes back"
+        return what, hint
     if new.keep_ms < old.keep_ms:
         what = "`once_for` becomes shorter, so a record that comes back later is sent again"
-        return what, "keep the former `once_for`, unless no record comes back that late"
+        return what, "keep the former `once_for`"
     return None

@@ -60,7 +60,7 @@ from molecule.node.replication import protobuf_conversion, rejections
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.replication.proposer import GroupResult
 from molecule.node.submission.submitter import find_deployment
-from molecule.node.tenants import destination_checks, shared_key_names, strict_environments
+from molecule.node.tenants import destination_checks, shared_names, strict_environments
 from molecule.node.tenants.destination_checks import Uses
 from molecule.node.tenants.promotion_gate import PromotionGate, Proposal
 from molecule.wire.v1 import commands_pb2 as c
@@ -199,7 +199,7 @@ class VersionActions:
         )
         if is_new:
             new = {str(activation.version.process): package}
-            await shared_key_names.require_own(
+            await shared_names.require_own(
                 self._state(), self._sources, activation.environment, new, new
             )
         if is_new and is_strict(await self._sources.settings(activation.environment)):
@@ -231,7 +231,7 @@ class VersionActions:
             self._sources,
             (environment, activation.version.process),
             package,
-            b"" if is_rollback else await self._sources.settings(environment),
+            only_warns=is_rollback,
         )
         return [*map(str, await strict_environments.of_version(self._sources, package)), *forgotten]
 

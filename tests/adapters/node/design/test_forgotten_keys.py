@@ -1,4 +1,4 @@
-"""A deployment warns if an edit makes `once_per` forget its keys, and a strict one refuses it."""
+"""Every environment refuses an edit that makes `once_per` forget its keys, until it is accepted."""
 
 import pytest
 
@@ -13,14 +13,12 @@ def step(more=KEY, name="pay"):
     return f"{{id: {name}, type: http.request, connection: bank, method: POST, path: /pay, {more}}}"
 
 
-def repository(*steps, environment="prod", strict="false"):
+def repository(*steps, environment="prod"):
     connections = "connections: {bank: {base_url: 'http://127.0.0.1:9'}}"
     files = {
         "processes/job.yaml": f"molecule: 2\nprocess: job\nsteps: [{', '.join(steps)}]\n",
         "connections/bank.yaml": "connection: bank\nconnector: http\n",
-        f"environments/{environment}.yaml": (
-            f"environment: {environment}\nstrict: {strict}\n{connections}\n"
-        ),
+        f"environments/{environment}.yaml": (f"environment: {environment}\n{connections}\n"),
     }
     return {"files": files}
 
@@ -46,9 +44,8 @@ async def test_the_plan_names_each_edit_that_forgets_keys(node):
         step("once_per: {payout: number}", "transfer"): "changes from payment to payout",
         step("once_per: {payment: id}", "transfer"): "from `number` to `id`",
     }.items():
-        (warning,) = forgotten(await node.api(PLAN, repository(edited)))
-        assert expected in warning
-    assert forgotten(await node.api(APPLY, repository(step(""))))
+        (finding,) = (await node.api(PLAN, repository(edited), status=422))["findings"]
+        assert (expected in finding["what"], finding["code"]) == (True, "forgotten_keys")
 
 
 async def test_edits_that_keep_the_keys_are_quiet(node):
@@ -64,30 +61,22 @@ async def test_edits_that_keep_the_keys_are_quiet(node):
         assert not forgotten(await node.api(PLAN, repository(*steps))), steps
 
 
-async def test_a_strict_environment_refuses_until_the_step_accepts(node):
+async def test_every_path_but_a_rollback_refuses_until_the_step_accepts(node):
     renamed = "once_per: {payout: number}"
-    await node.api(APPLY, repository(step(), strict="true"))
+    await node.api(APPLY, repository(step()))
     await node.api("POST apply?environment=dev", repository(step(renamed), environment="dev"))
     promotion = {"environment": "prod", "from_environment": "dev"}
     for request, body in (
-        (PLAN, repository(step(renamed), strict="true")),
-        (APPLY, repository(step(renamed), strict="true")),
+        (PLAN, repository(step(renamed))),
+        (APPLY, repository(step(renamed))),
         ("POST processes/job/promote", promotion | {"plan": True}),
         ("POST processes/job/promote", promotion),
     ):
         (finding,) = (await node.api(request, body, status=422))["findings"]
-        assert "`accept_warnings: [forgotten_keys]` to step pay" in finding["hint"]
+        assert "`accept_warnings: [forgotten_keys]`" in finding["hint"]
     accepted = step(f"{renamed}, accept_warnings: [forgotten_keys]")
-    assert not forgotten(await node.api(APPLY, repository(accepted, strict="true")))
+    assert not forgotten(await node.api(APPLY, repository(accepted)))
     assert forgotten(await node.api("POST processes/job/rollback", {"environment": "prod"}))
-
-
-async def test_a_promotion_and_its_plan_warn(node):
-    await node.api(APPLY, repository(step()))
-    await node.api("POST apply?environment=dev", repository(step(""), environment="dev"))
-    promotion = {"environment": "prod", "from_environment": "dev"}
-    for body in (promotion | {"plan": True}, promotion):
-        assert forgotten(await node.api("POST processes/job/promote", body))
 
 
 async def test_a_name_that_an_active_process_uses_for_another_target_is_refused(node):

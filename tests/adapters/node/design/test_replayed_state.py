@@ -24,7 +24,7 @@ CACHE = """\
   - {id: put, type: cache.put, cache: links, key: customer, for: 1h}
 """
 DIFF = """\
-  - {id: changes, type: diff, by: '"one"'}
+  - {id: changes, type: diff, by: '("one")'}
   - {id: say, type: map, to: {id: '1', note: 'change = "added" ? "create" : "update"'}}
 """
 VARIABLE = """\

@@ -5,11 +5,7 @@ from dataclasses import replace
 import pytest
 
 from molecule.access.policy import ADMIN, ActorKind
-from molecule.definition.syntax.warning_codes import WarningCode
-from molecule.model.errors import InvalidProcess
-from molecule.node.tenants import strict_environments
 from tests.adapters.node.access.callers import user
-from tests.adapters.node.deployment_site import Site
 from tests.fakes.replaying_node import ReplayingNode
 from tests.fakes.working_node import working_node
 
@@ -18,10 +14,10 @@ SAFE = """\
 molecule: 2
 process: job
 steps:
-  - {id: first, type: dedup, key: id, window: 1h, in_progress: fail}
+  - {id: first, type: sql.upsert, connection: db, table: own, match: id, timeout: 1m}
 """
-RISKY = SAFE.replace(", in_progress: fail", "")
-ACCEPTED = SAFE.replace("in_progress: fail", "accept_warnings: [dropped_duplicate]")
+RISKY = SAFE.replace("table: own", "table: shared")
+ACCEPTED = RISKY.replace("timeout: 1m", "accept_warnings: [shared_table]")
 EXTRACT = "{id: read, type: sql.extract, connection: erp}"
 APPLY, PLAN = "POST apply?environment=prod", "POST apply/plan?environment=prod"
 HUB = replace(user("deployer"), kind=ActorKind.HUB, name="user:ben")
@@ -29,7 +25,14 @@ HUB = replace(user("deployer"), kind=ActorKind.HUB, name="user:ben")
 
 def repository(process, environment="prod", strict="true"):
     settings = f"environment: {environment}\nstrict: {strict}\n"
-    return {"files": {PROCESS: process, f"environments/{environment}.yaml": settings}}
+    settings += "connections: {db: {url: 'sqlite:////tmp/unused.db'}}\n"
+    files = {
+        PROCESS: process,
+        "processes/rival.yaml": ACCEPTED.replace("job", "rival"),
+        "connections/db.yaml": "{connection: db, connector: sql}",
+        f"environments/{environment}.yaml": settings,
+    }
+    return {"files": files}
 
 
 class Node(ReplayingNode):
@@ -43,8 +46,9 @@ class Node(ReplayingNode):
         problem = await self.api(request, body, status=422, actor=actor)
         (finding,) = problem["findings"]
         assert (finding["file"], finding["line"], self.active) == (PROCESS, 4, before)
-        assert "set `in_progress: fail`" in finding["hint"]
-        assert "adding `accept_warnings: [dropped_duplicate]` to step first" in finding["hint"]
+        assert "`source_version: updated_at`" in finding["hint"]
+        assert "adding `accept_warnings: [shared_table]` to step first" in finding["hint"]
+        assert finding["code"] == "shared_table"
 
 
 @pytest.fixture
@@ -61,7 +65,7 @@ async def test_every_path_refuses_until_the_file_accepts(node):
     await node.refused(f"{APPLY}&process=job", {"files": {PROCESS: RISKY}})
 
     lenient = await node.api("POST apply?environment=dev", repository(RISKY, "dev", "false"))
-    assert [each[-19:] for each in lenient["warnings"]] == ["[dropped_duplicate]"]
+    assert [each[-14:] for each in lenient["warnings"]] == ["[shared_table]"]
     promotion = {"environment": "prod", "from_environment": "dev"}
     await node.refused("POST processes/job/promote", promotion)
     await node.refused("POST processes/job/promote", promotion | {"plan": True})
@@ -82,9 +86,9 @@ async def test_turning_it_on_names_the_processes_and_stops_nothing(node):
             for warning in (await node.api(request, repository(RISKY)))["warnings"]
             if warning.startswith("job keeps running, but prod is strict")
         ]
-        assert named.endswith("dropped_duplicate")
+        assert named.endswith("shared_table")
     await node.api(APPLY, repository(RISKY))
-    await node.refused(APPLY, repository(RISKY.replace("1h", "2h")))
+    await node.refused(APPLY, repository(RISKY.replace("1m", "2m")))
 
     await node.api(APPLY, repository(SAFE))
     await node.refused(APPLY, repository(RISKY))
@@ -95,13 +99,20 @@ async def test_turning_it_on_names_the_processes_and_stops_nothing(node):
     assert node.active == risky
 
 
-async def test_the_designer_shows_the_refusal_and_keeps_the_setting(node):
+async def test_another_switch_keeps_the_setting(node):
     await node.api(APPLY, repository(SAFE))
     await node.api("POST environments/prod/switches", {"record_documents": True})
-    draft = {"environment": "prod", "files": {PROCESS: RISKY}}
-    findings = (await node.api("POST lint", draft))["findings"]
-    errors = [each["code"] for each in findings if each["severity"] == "error"]
-    assert errors == ["dropped_duplicate"]
+    await node.refused(f"{APPLY}&process=job", {"files": {PROCESS: RISKY}})
+
+
+async def test_the_api_and_the_designer_show_the_code_of_a_refusal(node):
+    await node.api(APPLY, repository(SAFE, strict="false"))
+    unversioned = SAFE.rpartition("  - ")[2].replace("first", "second").replace("own", "lines")
+    files = {PROCESS: SAFE.replace("timeout: 1m", "source_version: v") + f"  - {unversioned}"}
+    linted = (await node.api("POST lint", {"environment": "prod", "files": files}))["findings"]
+    refused = (await node.api(f"{APPLY}&process=job", {"files": files}, status=422))["findings"]
+    errors = [each for each in linted if each["severity"] == "error"]
+    assert [each["code"] for each in (*errors, *refused)] == ["missing_source_version"] * 2
 
 
 def writer(name, trigger, steps):
@@ -131,7 +142,8 @@ async def test_a_single_process_is_compared_with_the_deployed_ones(node, trigger
             "connections/db.yaml": "{connection: db, connector: sql}",
             "connections/erp.yaml": "{connection: erp, connector: sql}",
             f"environments/{environment}.yaml": (
-                f"{{environment: {environment}, strict: true, connections: {addresses}}}"
+                f"{{environment: {environment}, strict: {str(code == 'shared_table').lower()}, "
+                f"connections: {addresses}}}"
             ),
         }
 
@@ -143,7 +155,7 @@ async def test_a_single_process_is_compared_with_the_deployed_ones(node, trigger
         (APPLY, {"files": files("prod", "second")}),
     ):
         (finding,) = (await node.api(request, body, status=422))["findings"]
-        assert f"`accept_warnings: [{code}]` to step put" in finding["hint"]
+        assert (finding["code"], finding["where"]) == (code, "put")
     await node.api(f"{APPLY}&prune=true", {"files": files("prod", "second")})
 
 
@@ -152,33 +164,13 @@ async def test_the_switch_names_the_processes(node):
     switches = await node.api("POST environments/prod/switches", {"strict": True})
     assert switches["strict"]
     assert [each.partition(",")[0] for each in switches["warnings"]] == ["job keeps running"]
-    await node.refused(f"{APPLY}&process=job", {"files": {PROCESS: RISKY.replace("1h", "2h")}})
-
-
-async def test_a_warning_from_the_cluster_is_accepted_and_refused_alike(node):
-    await node.api(APPLY, repository(ACCEPTED))
-    sources = Site(node.working.node).sources
-    package = await sources.package(node.working.node.state.versions["job", node.active])
-    strict = await sources.settings("prod")
-
-    async def review(settings, code):
-        warning = strict_environments.StepWarning(code, "first", "it is wrong", "fix it")
-        return await strict_environments.review(sources, "prod", settings, package, [warning])
-
-    assert await review(strict, WarningCode.DROPPED_DUPLICATE) == []
-    assert await review(b"", WarningCode.GROWN_FILE) == [
-        f"{PROCESS}:4:5 first: it is wrong (fix it) [grown_file]"
-    ]
-    with pytest.raises(InvalidProcess, match=r"`accept_warnings: \[grown_file\]` to step first"):
-        await review(strict, WarningCode.GROWN_FILE)
+    await node.refused(f"{APPLY}&process=job", {"files": {PROCESS: RISKY.replace("1m", "2m")}})
 
 
 async def test_a_second_writer_of_a_table_is_refused_and_the_active_one_is_not(node):
     save = "{id: save, type: sql.upsert, connection: db, table: t, match: [id]%s}"
     writer = "molecule: 2\nprocess: %s\nsteps:\n  - " + save
     files = repository(writer % ("job", ""))["files"]
-    files["environments/prod.yaml"] += "connections: {db: {url: 'sqlite:////tmp/unused.db'}}\n"
-    files["connections/db.yaml"] = "{connection: db, connector: sql}"
     await node.api(APPLY, {"files": files})
     for request in (PLAN, APPLY):
         added = {"processes/other.yaml": writer % ("other", "")}
@@ -200,8 +192,6 @@ async def test_a_second_writer_of_a_table_is_refused_and_the_active_one_is_not(n
 async def test_a_new_delete_is_refused_until_the_active_upsert_remembers_deletes(node):
     step = "{id: put, type: sql.%s, connection: db, table: t, match: [id], source_version: v%s}"
     files = repository(SAFE)["files"] | writer("save", "{type: manual}", step % ("upsert", ""))
-    files["environments/prod.yaml"] += "connections: {db: {url: 'sqlite:////tmp/unused.db'}}\n"
-    files["connections/db.yaml"] = "{connection: db, connector: sql}"
     await node.api(APPLY, {"files": files})
     added = writer("remove", "{type: manual}", step % ("delete", ""))
     for request, body in ((APPLY, files | added), (f"{APPLY}&process=remove", added)):

@@ -57,5 +57,5 @@ async def test_the_bookmark_moves_only_once_its_rows_are_written(shop, route):
 def test_a_load_that_would_lose_rows_is_refused(steps, refused):
     text = f"molecule: 2\nprocess: load\nsteps: [{', '.join(steps)}]".encode()
     parse = partial(parse_process, text, "load.yaml", discover(extensions=False), Limits())
-    assert [error.where for error in parse().findings] == refused
+    assert [one.where for one in parse().warnings if one.code == "early_bookmark"] == refused
     assert parse(is_stored=True).definition is not None

@@ -1,4 +1,4 @@
-"""A strict environment refuses each way to a wrong result, and allows the process once fixed."""
+"""Every environment refuses each way to a wrong result, and allows the process once fixed."""
 
 import pytest
 
@@ -87,7 +87,6 @@ def refusals(trigger, steps, fix, called=()):
             EFFECT_KEY,
         ),
         (MANUAL, [DEDUP, REFUNDED], {"reversed_request"}, ONCE_PER),
-        (MANUAL, [DEDUP, REFUNDED.replace("desk", "bank")], {"reversed_request"}, ONCE_PER),
         (HOURLY, [READ, DIFF, REFUNDED], {"reversed_request"}, ONCE_PER),
     ],
 )
@@ -103,12 +102,8 @@ def test_a_called_process_is_checked_with_its_callers_source(fix):
     assert refusals(HOURLY, steps, fix, [PAY]) == set()
 
 
-@pytest.mark.parametrize("connection", ["bank", "desk"])
-def test_a_refund_in_a_called_process_is_checked_with_its_callers_dedup(connection):
-    steps, called = (
-        [DEDUP, "{id: run, type: call, process: part}"],
-        [REFUNDED.replace("desk", connection)],
-    )
+def test_a_refund_in_a_called_process_is_checked_with_its_callers_dedup():
+    steps, called = ([DEDUP, "{id: run, type: call, process: part}"], [REFUNDED])
     assert refusals(MANUAL, steps, "", called) == {"reversed_request"}
     assert refusals(MANUAL, steps, ONCE_PER, called) == set()
 
@@ -118,6 +113,7 @@ def test_a_refund_in_a_called_process_is_checked_with_its_callers_dedup(connecti
     [
         (MANUAL, [INSERT]),
         (MANUAL, [DEDUP, PAY]),
+        (MANUAL, [DEDUP, REFUNDED.replace("desk", "bank")]),
         (MANUAL, [DEDUP[:-1] + ", protect: none}", INSERT]),
         (HOURLY, [READ, DIFF, INSERT]),
         (HOURLY, [READ, REPLACE]),

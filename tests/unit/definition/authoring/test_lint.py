@@ -160,10 +160,11 @@ def test_a_post_that_only_asks_wants_its_answer_to_go_somewhere() -> None:
 
 
 @pytest.mark.parametrize("header", ["Idempotency-Key", "idempotency-key"])
-def test_an_idempotency_key_that_all_requests_share_gets_a_warning(header) -> None:
+def test_an_idempotency_key_that_all_requests_share_is_refused(header) -> None:
     step = "- {id: pay, type: http.request, connection: desk, method: PUT, %s}"
-    (result,) = lint_warnings(step % f"headers: {{{header}: fixed}}")
-    assert "all requests have the same Idempotency-Key" in result
+    fixed = step % f"headers: {{{header}: fixed}}"
+    (error,) = linted(processes=f"{HEAD}steps:\n{fixed}", connections=DESK).faults
+    assert "all requests have the same Idempotency-Key" in error.what
     assert lint_warnings(step % f'headers: {{{header}: "${{amount}}", Accept: text/csv}}') == []
 
 
@@ -177,14 +178,6 @@ def test_an_idempotency_key_of_a_connection_gets_a_warning() -> None:
     (warning,) = found.warnings
     assert warning.where == "connections.desk"
     assert "Idempotency-Key is ignored" in warning.what
-
-
-def test_dedup_wants_to_know_what_becomes_of_the_second_while_the_first_may_fail() -> None:
-    (result,) = lint_warnings("- {id: once, type: dedup, key: amount}")
-    assert result.startswith(
-        "5:3 a duplicate that arrives while the first execution is running is dropped"
-    )
-    assert lint_warnings("- {id: once, type: dedup, key: amount, in_progress: duplicate}") == []
 
 
 def test_the_into_field_of_parallel_is_available_after_it() -> None:

@@ -38,11 +38,11 @@ def process(*steps, name="job", **more):
 def warned(*processes):
     files = {path: text.encode() for path, text in repository(processes, CONNECTIONS).items()}
     result = lint(files, discover(), Limits())
-    assert not result.faults
+    assert {one.code for one in result.faults} <= set(CODES[:2])
     assert not [one for one in result.warnings if one.code in CODES], "`lint --strict` would fail"
     return [
         (json.loads(files[one.file])["process"], one.where, one.code)
-        for one in result.suggestions
+        for one in (*result.faults, *result.suggestions)
         if one.code in CODES
     ]
 
@@ -146,7 +146,7 @@ def test_a_write_of_combined_records(more, is_warned):
 def test_the_hint_after_an_aggregate_does_not_assume_a_version():
     files = repository([process(VERSIONED, TOTALS, SUMMARY)], CONNECTIONS)
     result = lint({path: text.encode() for path, text in files.items()}, discover(), Limits())
-    (warning,) = (one for one in result.suggestions if one.code == CODES[0])
+    (warning,) = result.faults
     assert "a result of 'totals'" in warning.what
     assert "`accept_warnings: [missing_source_version]`" in warning.hint
 
@@ -165,13 +165,11 @@ FILE = {"id": "save", "type": "file.write", "connection": "files", "path": "${id
 
 
 def refused_steps(step, called=POST):
-    """Return the steps for which a strict environment refuses a webhook with a version."""
+    """Return the steps for which a deployment refuses a webhook with a version."""
     trigger = {"type": "called" if step["type"] == "call" else "manual"}
     other = process(called, name="other", trigger=trigger)
     processes = [process(step, trigger=WEBHOOK), *([other] if "process" in step else [])]
     files = repository(processes, CONNECTIONS)
-    environment = json.loads(files["environments/dev.yaml"]) | {"strict": True}
-    files["environments/dev.yaml"] = json.dumps(environment)
     faults = lint(
         {path: text.encode() for path, text in files.items()}, discover(), Limits()
     ).faults
@@ -203,7 +201,7 @@ def refused_steps(step, called=POST):
         (WAIT, []),
         (PUBLISH, ["put"]),
         (CALL | {"type": "dispatch"}, ["sub"]),
-        (CALL, ["sub"]),
+        (CALL, ["sub/save"]),
         (CALL | {"accept_warnings": ["missing_source_version"]}, []),
     ],
 )

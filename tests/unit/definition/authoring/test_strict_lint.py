@@ -10,7 +10,7 @@ from molecule.config import Limits
 from molecule.definition.authoring.lint import lint
 from molecule.definition.syntax.warning_codes import WarningCode
 
-ACCEPT = "accept_warnings: [dropped_duplicate]"
+ACCEPT = "accept_warnings: [shared_table]"
 JOB = """\
 molecule: 2
 process: job
@@ -23,18 +23,23 @@ steps:
     steps:
       - id: first
         #first
-        type: dedup
-        key: id
-        window: 1h
+        type: sql.upsert
+        connection: db
+        table: t
+        match: id
   - id: second
-    type: dedup
-    key: name
-    window: 1h
+    type: sql.upsert
+    connection: db
+    table: t
+    match: id
     #second
 """
+DATABASE = "connections: {db: {url: 'sqlite:////srv/a.db'}}\n"
 ENVIRONMENTS = {
-    "environments/dev.yaml": "environment: dev\n",
-    "environments/prod.yaml": "environment: prod\nstrict: true\n",
+    "environments/dev.yaml": f"environment: dev\n{DATABASE}",
+    "environments/prod.yaml": f"environment: prod\nstrict: true\n{DATABASE}",
+    "connections/db.yaml": "{connection: db, connector: sql}",
+    "processes/rival.yaml": JOB.replace("job", "rival").replace("#top", ACCEPT),
 }
 
 
@@ -63,28 +68,41 @@ def test_an_acceptance_covers_only_what_it_encloses(place, refused):
     assert refused_steps(check(job)) == refused_steps(check(job, "prod")) == refused
     lenient = check(job, "dev")
     assert not lenient.faults
-    assert [each.code for each in lenient.warnings] == ["dropped_duplicate"] * len(refused)
-
-
-def test_another_code_accepts_nothing_and_a_wrong_one_is_an_error():
-    assert len(check(JOB.replace("#top", "accept_warnings: grown_file")).faults) == 2
-    (error,) = check(JOB.replace("#first", "accept_warnings: [droped_duplicate]")).faults
-    assert (error.what, error.hint) == (
-        "unknown warning code droped_duplicate",
-        "did you mean dropped_duplicate?",
+    assert [each.code for each in lenient.suggestions if each.code] == ["shared_table"] * len(
+        refused
     )
 
 
-def test_a_called_process_is_refused_only_as_part_of_a_caller():
-    part = JOB.replace("process: job", "process: part\ntrigger: {type: called}")
-    job = "molecule: 2\nprocess: job\nsteps: [{id: run, type: call, process: part}]\n"
-    assert refused_steps(check(job, part=part)) == ["first", "second"]
-    assert not check(job, part=part.replace("#top", ACCEPT)).faults
-    assert not check(JOB.replace("#top", ACCEPT), part=part).faults
+def test_another_code_accepts_nothing_and_a_wrong_one_is_an_error():
+    assert len(check(JOB.replace("#top", "accept_warnings: stale_record")).faults) == 2
+    (error,) = check(JOB.replace("#first", "accept_warnings: [shard_table]")).faults
+    assert (error.what, error.hint) == (
+        "unknown warning code shard_table",
+        "did you mean shared_table?",
+    )
 
 
-def test_the_limit_on_findings_hides_no_refusal():
-    assert refused_steps(check(JOB, limits=Limits(findings_max=1))) == ["first", "second"]
+@pytest.mark.parametrize(
+    ("caller", "part", "count"),
+    [("", "", 1), ("#top", "", 0), ("#call", "", 0), ("", "#top", 0), ("", "#step", 0)],
+)
+def test_a_called_step_or_its_caller_answers_a_refusal(caller, part, count):
+    def answered(text, place):
+        return text.replace(place, "accept_warnings: [missing_once_per]") if place else text
+
+    job = (
+        "molecule: 2\nprocess: job\n#top\ntrigger: {type: schedule, every: 1h}\nsteps:\n"
+        "- {id: read, type: sql.query, connection: db, statement: SELECT * FROM t}\n"
+        "- id: run\n  type: call\n  process: part\n  #call\n"
+    )
+    called = (
+        "molecule: 2\nprocess: part\n#top\ntrigger: {type: called}\nsteps:\n"
+        "- id: add\n  type: sql.insert\n  connection: db\n  table: copies\n  #step\n"
+    )
+    faults = check(answered(job, caller), "dev", part=answered(called, part)).faults
+    assert [(one.file, one.code) for one in faults] == [
+        ("processes/part.yaml", "missing_once_per")
+    ] * count
 
 
 def test_the_manual_lists_every_code():

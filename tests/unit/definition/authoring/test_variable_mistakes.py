@@ -36,10 +36,8 @@ def check(head, steps):
         (DECLARE, [LOOP % COUNT, READ], ""),
         (PERSIST, [SET], ""),
         (DECLARE, [SET.replace("total", "totl")], "did you mean total?"),
-        ("", [LOOP % f"{SET}, {READ}"], "concurrent work in l"),
         ("", [ADD, FIND.replace("to:", "on_error: dead_letter, to:")], "a redrive"),
         ("", [SET, "{id: c, type: collect, by: n, timeout: 1h}", READ], "receives the list"),
-        (PERSIST + "options: {overlap: allow}", [SET], "executions that overlap"),
     ],
 )
 def test_warnings(head, steps, expected):
@@ -56,6 +54,8 @@ def test_warnings(head, steps, expected):
         ("", [COUNT], "has no initial value"),
         ("", [ADD, FIND.replace("people", "peple")], "did you mean people?"),
         ("", [ADD, FIND.replace("email", "mail")], "has no index mail"),
+        ("", [LOOP % f"{SET}, {READ}"], "concurrent work in l"),
+        (PERSIST + "options: {overlap: allow}", [SET], "executions that overlap"),
         ("", [SPREAD % SET], "applies to the whole execution"),
         ("", [ADD, SPREAD % FIND], "lacks the cache"),
         ("", ["{id: f, type: cache.find, cache: people, key: e}"], "set both"),

@@ -14,10 +14,6 @@ from tests.unit.rehearsal.case_runner import REGISTRY
 GET = "- {id: ask, type: http.request, connection: desk, path: /customers%s}\n"
 POST = "- {id: ask, type: http.request, connection: desk, method: POST, path: /invoices%s}\n"
 MAP = "- {id: m, type: map, to: {%s}}\n"
-QUERY = (
-    "- {id: ask, type: sql.query, connection: store, parameters: {r: region}, "
-    "statement: 'SELECT a FROM t WHERE %s'}\n"
-)
 ORDER = {"id": "O-1", "no": 4, "customer_id": 7, "region": None}
 ROWS = [{"id": 1}, {"id": 2}]
 CUSTOMER = {"id": 7, "tier": "gold"}
@@ -42,11 +38,6 @@ def warnings(steps, body, **response):
 @pytest.mark.parametrize(
     ("steps", "body", "advice"),
     [
-        (QUERY % "region = :r", [], "IS NOT DISTINCT FROM :r"),
-        (QUERY % "region = NULL OR b > :r", [], "`IS NULL`"),
-        (QUERY % "a = a AND b > :r", ROWS, "`a = :a`"),
-        (GET % "" + MAP % "order_id: id, b: tier", CUSTOMER, "the result's `id`"),
-        (GET % "" + MAP % "a: id, b: no", CUSTOMER, "the result's `id`"),
         (POST % "" + MAP % "invoice_id: id", {"id": 900}, "read `NAME.id`"),
         (
             POST % "" + "- {id: s, type: http.request, connection: desk, method: PUT, "
@@ -65,10 +56,6 @@ def test_a_reply_reveals_a_mistake(steps, body, advice):
 @pytest.mark.parametrize(
     ("steps", "body"),
     [
-        (QUERY % "region IS NOT DISTINCT FROM :r", []),
-        (QUERY % ":r IS NULL OR region = :r", []),
-        (QUERY % "a = 1 OR region = :r", ROWS),
-        (QUERY % "1 = 1 AND a = a + 1 AND b > :r", ROWS),
         (GET % "" + MAP % "customer_id: id, b: tier", CUSTOMER),
         (GET % "" + MAP % "id: id, b: tier", CUSTOMER),
         (GET % ", output: replace" + MAP % "order_id: id", CUSTOMER),

@@ -27,9 +27,11 @@ STORE = PUT % ""
 ACCEPTED = keyed("id", "accept_warnings: [stale_record]")
 
 
-def errors(trigger, steps, options="", **more):
+def errors(trigger, steps, options=""):
     text = f"molecule: 2\nprocess: p\ntrigger: {trigger}\n{options}\nsteps: [{', '.join(steps)}]"
-    return parse_process(text.encode(), "p.yaml", REGISTRY, Limits(), **more).findings
+    parsed = parse_process(text.encode(), "p.yaml", REGISTRY, Limits())
+    assert not parsed.findings
+    return [one for one in parsed.warnings if one.code == "stale_record"]
 
 
 @pytest.mark.parametrize("wait", [ASK, SIGNAL, TIMER])
@@ -40,7 +42,8 @@ def test_the_refusal_names_a_line_that_settles_it(trigger, wait):
     (line,) = re.findall("`(options: .*?)`", error.hint)
     assert not check(f"{trigger}\n{line}", steps).faults
     assert not check(trigger, [DUE, wait, ACCEPTED]).faults
-    assert not errors(trigger, steps, is_stored=True)
+    assert check(trigger, steps).faults[0].what == error.what
+    assert len(check(trigger, steps).faults) == 1
 
 
 @pytest.mark.parametrize(

@@ -101,7 +101,10 @@ def test_a_step_that_repeats_an_earlier_steps_effect_key_is_refused():
     first, second = INSERT.replace("FIX", "effect_key: id"), INSERT.replace("id: add", "id: more")
     (error,) = errors(files(HOURLY, [READ, first, second], on_step="effect_key: id"))
     assert (error.where, error.code) == ("more", "shared_effect_key")
-    assert errors(files(HOURLY, [READ, first, second], on_step="effect_key: number")) == ()
+    (similar,) = errors(files(HOURLY, [READ, first, second], on_step="effect_key: number"))
+    assert similar.code == "shared_effect_key"
+    own = """'"more " & id'"""
+    assert errors(files(HOURLY, [READ, first, second], on_step=f"effect_key: {own}")) == ()
 
 
 @pytest.mark.parametrize(("trigger", "steps"), [(HOURLY, [READ, POST]), (LISTEN, [POST])])

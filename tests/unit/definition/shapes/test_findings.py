@@ -224,5 +224,7 @@ def test_a_process_without_a_schema_is_not_checked():
 
 def test_lint_reports_a_field_once():
     files = repository(process("type: map, to: {total: id} | type: map, to: {a: totl}"))
-    warnings = lint(files, REGISTRY, Limits()).warnings
-    assert [one.where for one in warnings if one.file.endswith("/p.yaml")] == ["steps[1].to.a"]
+    result = lint(files, REGISTRY, Limits())
+    assert [
+        one.where for one in (*result.faults, *result.warnings) if one.file.endswith("/p.yaml")
+    ] == ["steps[1].to.a"]
