@@ -12,6 +12,7 @@ from molecule.component.purposes import Purpose, Store, TransactionRole
 from molecule.model.types.shapes import UNKNOWN, Shape
 
 if TYPE_CHECKING:
+    from molecule.component.data_flow import ReturnedColumns
     from molecule.component.doubts import FindDoubts
     from molecule.component.keys.mapped_keys import MappedKeys
     from molecule.component.mappings.named_fields import NamedFields
@@ -231,6 +232,8 @@ class CoreCapabilities(Capabilities):
     """The field of each input that receives the block's result."""
     default_into: str = ""
     """The field that receives the step's result unless it sets `output`."""
+    returned_columns: "ReturnedColumns | None" = None
+    """Set if the write outputs columns that the process has asked for."""
     joins_source: bool = False
     """The block's first path runs once, and its second joins the inputs with that path's output."""
     source_mark: str = ""

@@ -242,8 +242,6 @@ class Reply:
     """The types of those entries of `upcoming`, by index, for which `types` does not hold."""
     receipt: Receipt | None = field(default=None, kw_only=True, compare=False)
     """The target's own counts for this request, if it reports any."""
-    omitted_fields: tuple[str, ...] = field(default=(), kw_only=True, compare=False)
-    """The fields that the target returned, but that `values` lack. Reading one causes a warning."""
     trigger_facts: tuple[Mapping[str, Any], ...] = field(default=(), kw_only=True, compare=False)
     """For each of `values`, the fields that its documents get in their `trigger` property."""
 

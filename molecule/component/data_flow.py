@@ -52,6 +52,20 @@ class DataFlow:
     """True if even a single result is a row of a list, and not the answer about one record."""
 
 
+@dataclass(frozen=True, slots=True)
+class ReturnedColumns:
+    """The columns that a write returns, which join its document unless the step sets `output`."""
+
+    names: frozenset[str] | None = None
+    """The names that they may have, or None for any."""
+    field: str = ""
+    """The field of the result that lists the rows, if the result has other data too."""
+
+    def may_have(self, name: str) -> bool:
+        """Return whether a column may have this name."""
+        return self.names is None or name in self.names
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class WholeLists:
     """What a process that replaces rows needs from a trigger that can deliver its lists whole."""

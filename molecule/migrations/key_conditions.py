@@ -37,6 +37,9 @@ _MERGING: Final = ("aggregate", "collect", "combine", "diff", "join", "sql.trans
 _STORING: Final = ("variable.", "table.", "cache.", "queue.")
 """The prefixes of the steps through which a value can get from one path to another."""
 _CONDITION: Final = r"\?\?|!=|null|\$exists|\$count"
+_RETURNS: Final = r"returning|sql\.call|\b(call|exec|execute)\s|\b(inserted|deleted)\."
+_NAMING_FIELDS: Final = ("values", "body", "parameters", "statement", "routine", "value", "text")
+"""A step with one of these does not send its document as a whole."""
 _HEADER: Final = "idempotency-key"
 _SPELLING: Final = ("&", "$string", "$serialize")
 
@@ -45,6 +48,8 @@ def may_have_any(package: bytes) -> bool:
     """Return False if a package certainly has no such key, without parsing it."""
     operations = "|".join((_CONDITION, *map(re.escape, _SPELLING))).encode()
     has_header = _HEADER.encode() in package.lower()
+    if re.search(_RETURNS.encode(), package, re.IGNORECASE):
+        return True
     return has_header or bool(_MAY_HAVE_KEY.search(package) and re.search(operations, package))
 
 
@@ -67,6 +72,39 @@ def own_headers(process: YamlNode) -> Iterator[str]:
     for step in steps_in(process):
         if "headers" in step.items and _HEADER in map(str.lower, step.items["headers"].items):
             yield f"step {text(step, 'id')}"
+
+
+def joined_columns(process: YamlNode) -> Iterator[str]:
+    """Yield each step whose returned columns now reach a step that uses the whole document."""
+    steps = list(steps_in(process))
+    for index, step in enumerate(steps):
+        type_ = text(step, "type")
+        has_clause = type_ == "sql.execute" and re.search(
+            _RETURNS, text(step, "statement"), re.IGNORECASE
+        )
+        if "output" in step.items or not (
+            has_clause or type_ == "sql.call" or "returning" in step.items
+        ):
+            continue
+        for later in steps[index + 1 :]:
+            if _uses_whole_document(later):
+                yield f"step {text(step, 'id')}"
+                break
+            if text(later, "type") in ("map", "split") and later.items.keys().isdisjoint(
+                ("merge", "when")
+            ):
+                break
+
+
+def _uses_whole_document(step: YamlNode) -> bool:
+    type_ = text(step, "type")
+    if type_ in ("combine", "diff", "dispatch", "queue.put", "site.send"):
+        return True
+    is_read = type_ == "http.request" and text(step, "method").upper() in ("", "GET", "DELETE")
+    is_send = re.fullmatch(
+        r"http\.request|.+\.(insert|upsert|replace|write|put|publish|create|update)", type_
+    )
+    return bool(is_send) and not is_read and step.items.keys().isdisjoint(_NAMING_FIELDS)
 
 
 def _upstream(part: YamlNode, earlier: Sequence[YamlNode]) -> list[YamlNode]:

@@ -48,6 +48,7 @@ _MAY_BE_OLD: Final = re.compile(
 _RENAMED_CODES: Final = dict.fromkeys(("missing_effect_key", "repeated_append"), "missing_once_per")
 _HELD_CODE: Final = "multiplied_rows"
 """Accepting it stated that a read must repeat. Only a new `foreach` can keep that result."""
+_WRITES: Final = re.compile(r"sql\.(call|execute|insert)|.+\.(create|update|upsert)")
 _UPDATES: Final = re.compile(r".+\.(update|upsert)|salesforce\.bulk")
 _MAPPING_UPDATES: Final = (
     "sql.upsert",
@@ -238,6 +239,7 @@ def _migrate_process(
     _keep_shared_catches(editor, root)
     _keep_partial_replacements(editor, root, related)
     _keep_accepted_responses(editor, root)
+    _keep_discarding_results(editor, root)
     _migrate_accepted_warnings(editor, root)
 
 
@@ -322,6 +324,18 @@ def _keep_accepted_responses(editor: _Editor, root: YamlNode) -> None:
                 editor.set(part, ("atomic",), value=True)
         elif part.type == "http.request" and "unchecked_response" in codes:
             editor.set(part, ("error_if",), "false")
+
+
+def _keep_discarding_results(editor: _Editor, root: YamlNode) -> None:
+    """State `output: keep` on the writes that accepted `ignored_output`."""
+    parts = [Part("", "", (), root, root), *_steps(root.items.get("steps"), ("steps",), root, "")]
+    accepting = [one.path for one in parts if "ignored_output" in _accepted(one)]
+    for part in parts:
+        is_accepted = any(part.path[: len(path)] == path for path in accepting)
+        if is_accepted and "verify" not in part.path and not part.has("output", "item_results"):
+            is_post = str(part.value("method")).upper() in ("POST", "PUT", "PATCH", "DELETE")
+            if _WRITES.fullmatch(part.type) or (part.type == "http.request" and is_post):
+                editor.set(part, ("output",), "keep")
 
 
 def _migrate_accepted_warnings(editor: _Editor, root: YamlNode) -> None:

@@ -41,6 +41,10 @@ _CASCADES_NOTE: Final = (
 )
 _NEW_KEYS: Final = "may now give another key where a field is null or missing"
 _NEW_HEADER: Final = "now sends its own `Idempotency-Key` instead of the effect key"
+_NEW_COLUMNS: Final = (
+    "now adds its returned columns, unless it has `output: keep`, to documents that a later step "
+    "sends or compares whole"
+)
 _CHECK_KEYS: Final = (
     "so a record could be sent again. Check those records, add the line "
     f"`{key_conditions.CHECKED}` to the file, and apply it"
@@ -158,6 +162,9 @@ def _unkept_keys(files: Mapping[str, str]) -> Iterator[str]:
             yield from (f"{one} of {path} {_NEW_KEYS}" for one in key_conditions.find(root))
             yield from (
                 f"{one} of {path} {_NEW_HEADER}" for one in key_conditions.own_headers(root)
+            )
+            yield from (
+                f"{one} of {path} {_NEW_COLUMNS}" for one in key_conditions.joined_columns(root)
             )
 
 

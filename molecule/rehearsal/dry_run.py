@@ -18,7 +18,7 @@ from molecule.component.contract import CallContext, Reply
 from molecule.component.registry import Registry
 from molecule.config import Limits
 from molecule.data.rows.row_batches import Rows
-from molecule.definition.process.model import OutputMode, StepNode
+from molecule.definition.process.model import StepNode
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import PerformRequest
@@ -122,7 +122,7 @@ class DryRunTargets(MockTargets):
 
     def _unanswered(self, item: PerformRequest) -> Any:
         step = item.step
-        if step.output.mode is not OutputMode.KEEP:
+        if step.output.is_used:
             self.assumed.setdefault(step.path)
         is_http = step.spec.over_http or step.type.startswith("http.")
         return {"status": 200, "body": {}} if is_http else {}

@@ -97,6 +97,8 @@ def _redrive(
         objections += _compensations(case, first) if request.start is None else ()
     if not letter.is_unsubmitted:
         harmless = {*request.skipped, *untouched, *(() if letter.needs_review else case.repeatable)}
+        if letter.has_result and start == letter.stood_at and not request.is_corrected:
+            harmless.add(start)
         objections += _repeats(case, letter, [s for s in owed if s.path not in harmless])
     return _plan(Way.REDRIVE, case, request, start, owed, objections)
 

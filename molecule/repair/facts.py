@@ -90,6 +90,8 @@ class DeadLetter:
     """The step that failed, which may be nested inside `stood_at`."""
     may_be_done: bool = False
     """Whether the failed step may have had an effect."""
+    has_result: bool = False
+    """Whether the document holds the result of the failed step, which then sends nothing."""
     needs_review: bool = False
     """Whether it reports a conflict that no later run resolves."""
     is_unreadable: bool = False

@@ -5,7 +5,7 @@ from typing import TYPE_CHECKING, Any, Final
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
-from molecule.component.data_flow import DataFlow, Extent
+from molecule.component.data_flow import DataFlow, Extent, ReturnedColumns
 from molecule.component.purposes import TransactionRole
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
@@ -43,10 +43,7 @@ _NAME_PARTS_MAX: Final = 2
         title="Call a stored procedure",
         main_fields=("parameters", "arguments", "rows"),
         search_terms=("function",),
-        summary=(
-            "Call a stored function or procedure for each document. Set `output` to keep its "
-            "result."
-        ),
+        summary="Call a stored function or procedure for each document, and add its outputs.",
         fields={
             "routine": Field.text(
                 "Function or procedure, as `name` or `schema.name`, or on Oracle also as "
@@ -117,6 +114,7 @@ class SqlCall(CoreCapabilities, standard=True):
     session_state = "writes"
     leaves_session_state = calls_routine = True
     default_output = "keep"
+    returned_columns = ReturnedColumns()
     transaction_role = TransactionRole.JOINS
 
     def __init__(self, config: Config) -> None:

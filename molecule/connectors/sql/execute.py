@@ -4,15 +4,16 @@ from functools import partial
 from itertools import chain
 from typing import Final
 
+from molecule.component.batches.contract import refuse_batches
 from molecule.component.config import Config
-from molecule.component.contract import CallContext, Receipt, Request, StepContext
+from molecule.component.contract import CallContext, Receipt, Reply, Request, StepContext
 from molecule.component.data_flow import DataFlow
 from molecule.component.registry import operation
 from molecule.component.replacements import IF_INCOMPLETE, IF_INCOMPLETE_FIELD
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.writes import UNDECLARED
 from molecule.connector_base.sql.statement import Statement
-from molecule.connectors.sql import table_rules, time_rules
+from molecule.connectors.sql import returned_rows, table_rules, time_rules
 from molecule.connectors.sql.bulk.fitting import TableWrite
 from molecule.connectors.sql.bulk.table_writer import Refusals
 from molecule.connectors.sql.bulk.target_table import TargetTable
@@ -24,6 +25,7 @@ from molecule.connectors.sql.dialects.postgresql.dialect import Postgresql
 from molecule.connectors.sql.prepared import statements
 from molecule.connectors.sql.procedures.call_statements import CallStatement, own_temporary_tables
 from molecule.connectors.sql.rows import EXACTLY_ONCE
+from molecule.connectors.sql.stored_results import TypedResult
 from molecule.connectors.sql.transactions import control_statements
 from molecule.connectors.sql.write_operation import WriteOperation
 from molecule.data.rows.row_batches import Rows
@@ -102,6 +104,8 @@ class SqlExecute(WriteOperation, standard=True):
         self.takes_session_lock = keyword_checks.takes_session_lock(text)
         self.find_doubts = partial(doubts.of_write, text.code)
         self.row_mapping = config.expressions("parameters")
+        self.returned_columns = returned_rows.declared_by(text)
+        self._is_call = returned_rows.is_call(text)
         self.writes = UNDECLARED
         self.effect = Effect.IDEMPOTENT if self._exactly_once else Effect.ONCE
 
@@ -116,6 +120,8 @@ class SqlExecute(WriteOperation, standard=True):
         return self._statement.values_of_batch(rows, context)
 
     async def _write(self, client: Sql, bodies: Rows, call: CallContext, *, alone: bool) -> Written:
+        if not alone and self.returned_columns and not self._is_call:
+            raise refuse_batches("the statement returns rows")
         statement = await client.statement(self._statement, call)
         procedure = CallStatement(statement, exactly_once=self._exactly_once)
         if procedure.applies_to(client):
@@ -161,3 +167,17 @@ class SqlExecute(WriteOperation, standard=True):
 
     async def _receipt(self, write: TableWrite, sent: int) -> Receipt | None:
         return await write.writer.statement_receipt(self._sent(write), sent)
+
+    async def _returned_rows(
+        self, client: Sql, write: TableWrite, call: CallContext, /, *, alone: bool
+    ) -> list[TypedResult]:
+        counts = write.writer.counts
+        if self.returned_columns is None or not (alone or counts.returned):
+            return []
+        if not alone:
+            raise refuse_batches("the procedure returns rows")
+        key = call.effect_key if self._exactly_once else None
+        return await returned_rows.of_write(client, write.writer.connection, counts, key)
+
+    def _reply(self, request: Request, written: Written, /) -> Reply:
+        return returned_rows.added_to(super()._reply(request, written), written.results)

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 from molecule.component.config import Config
 from molecule.component.contract import Reply, Request, StepContext
-from molecule.component.data_flow import DataFlow
+from molecule.component.data_flow import DataFlow, ReturnedColumns
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.sql import declared_writes, table_rules, time_rules
@@ -37,8 +37,8 @@ from molecule.model.effect import Effect, WriteKind
                 or_expression=True,
             ),
             "returning": Field.texts(
-                "Columns to output as the database filled them, such as a generated key. "
-                "If a list of rows is inserted, the output is a list in the same order.",
+                "Columns to add to the document as the database filled them, such as a generated "
+                "key. If a list of rows is inserted, the result is a list in the same order.",
                 required=False,
             ),
             "exactly_once": EXACTLY_ONCE,
@@ -88,6 +88,9 @@ class SqlInsert(TableWriteOperation, standard=True):
         self.writes = declared_writes.of_rows(WriteKind.APPEND, self._target, self._source)
         self.effect = Effect.IDEMPOTENT if self._exactly_once else Effect.ONCE
         self.returns_results = bool(self._returning)
+        self.returned_columns = (
+            ReturnedColumns(frozenset(self._returning)) if self._returning else None
+        )
         self.writes_in_order = not self._returning
 
     def prepare(self, document: Document, context: StepContext) -> Request:

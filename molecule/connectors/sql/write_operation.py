@@ -75,7 +75,6 @@ class WriteOperation(CoreCapabilities, ABC):
         reply = BatchReply(
             detail=written.detail(),
             receipt=written.receipt,
-            omitted_fields=written.omitted,
             network_s=client.network_allowance_s,
         )
         if not (results := written.results):
@@ -110,6 +109,18 @@ class WriteOperation(CoreCapabilities, ABC):
         """Write the rows with a prepared statement, or return None without any effect."""
         return None
 
+    async def _returned_rows(
+        self,
+        _client: Sql,
+        _write: TableWrite,
+        _call: CallContext,
+        /,
+        *,
+        alone: bool,  # noqa: ARG002
+    ) -> list[TypedResult]:
+        """Return the rows that the statement of a single document has returned, as one result."""
+        return []
+
     async def _can_roll_back(self, write: TableWrite) -> bool:
         return await write.writer.can_roll_back()
 
@@ -121,7 +132,7 @@ class WriteOperation(CoreCapabilities, ABC):
         summary = "already done" if written.is_repeat else f"{written.changed} rows"
         result = {"rows": written.changed, "repeated": written.is_repeat}
         detail = written.detail(summary)
-        return Reply((result,), detail, receipt=written.receipt, omitted_fields=written.omitted)
+        return Reply((result,), detail, receipt=written.receipt)
 
     async def _write(self, client: Sql, bodies: Rows, call: CallContext, *, alone: bool) -> Written:
         """Write the documents. `alone` means that `call.effect_key` is that of the only one."""
@@ -178,6 +189,7 @@ class WriteOperation(CoreCapabilities, ABC):
             results = new.by_document(results or []) if self.returns_results else []
             if self.returns_results and claims is not None:
                 results = await stored_results.complete(client.dialect, connection, claims, results)
+            results = results or await self._returned_rows(client, write, call, alone=alone)
             receipt = await self._receipt(write, len(given.rows))
             if table_rules.refuses(self._table_rules, receipt):
                 # The engine divides a batch until it has found the document.
@@ -187,9 +199,7 @@ class WriteOperation(CoreCapabilities, ABC):
         notes = write.detail()
         if self._target.key and write.writer.version and counts.uncounted:
             notes = write.detail(versions.LEFT_OUT.format(counts.uncounted))
-        return Written(
-            receipt, counts.changed, counts.updated, notes, is_repeat, results, counts.returned
-        )
+        return Written(receipt, counts.changed, counts.updated, notes, is_repeat, results)
 
     async def _try_each(self, write: TableWrite, rows: Rows, cause: StepError) -> None:
         """Write the rows strictly in order, or raise an error with all that are refused."""

@@ -3,28 +3,22 @@
 Only a default counts, because `output: keep` states that the author does not want the result.
 """
 
-from collections.abc import Iterator, Mapping, Sequence
-from typing import Any, Final
+from collections.abc import Sequence
+from typing import Final
 
-from molecule.component.contract import Reply
 from molecule.component.data_flow import Records
 from molecule.component.purposes import Purpose
 from molecule.definition.analysis import step_roles
 from molecule.definition.process.model import OutputMode, ProcessDefinition, StepNode, TriggerNode
 from molecule.definition.process.state_usage import expressions_in
-from molecule.definition.syntax.warning_codes import WarningCode
+from molecule.expression.expression import Expression
 from molecule.expression.field_paths import paths_read
 from molecule.model.effect import WriteKind
 
 WHOLE: Final = ""
 """Stands for the whole document among the names of fields."""
-HINT: Final = "set `output: replace` or `output: {into: NAME}`, or `output: keep` to confirm this"
-MARK: Final = f" [{WarningCode.IGNORED_OUTPUT}]"
-"""Ends the warning in a reply's detail."""
-_OMITTED: Final = (
-    "the database returned `{name}`, which step {reader} reads, but the step outputs only a row "
-    "count; use `sql.insert` with `returning` or `sql.call`, and set `output`"
-)
+_PARENT: Final = "^"
+"""Precedes the path of a step whose document has become `$parent`."""
 
 Readers = dict[str, str]
 """The first step that reads each top-level field. The caller of a listener is ""."""
@@ -36,6 +30,29 @@ def discards(step: StepNode) -> bool:
     """Return whether the step drops its target's response only because it has no `output`."""
     is_dropped = step.output.is_default and step.output.mode is OutputMode.KEEP
     return is_dropped and step.connection is not None and step.spec.per != "list"
+
+
+def readers_of(definition: ProcessDefinition, step: StepNode) -> Readers:
+    """Return the reads that follow a step which `discards` its result."""
+    checks = definition.field_checks
+    if checks.after_discards is None:
+        optional = definition.options.optional_fields
+        checks.after_discards = {
+            path: {name: reader for name, reader in readers.items() if name not in optional}
+            for path, readers in later_reads(definition).items()
+        }
+    return checks.after_discards.get(step.path, {})
+
+
+def uses_result(definition: ProcessDefinition, step: StepNode) -> bool:
+    """Return whether a step's `output`, or a later read of a column by name, needs its result."""
+    returned = step.capabilities.returned_columns
+    if not step.output.joins or returned is None or returned.names is None:
+        return step.output.mode is not OutputMode.KEEP
+    blocks = (one for one in definition.all_steps() if step_roles.is_inside(step.path, one))
+    block = next((one for one in blocks if one.members), None)
+    readers = member_reads(block).get(step.path, {}) if block else readers_of(definition, step)
+    return not returned.names.isdisjoint(readers)
 
 
 def later_reads(definition: ProcessDefinition) -> dict[str, Readers]:
@@ -52,56 +69,12 @@ def later_reads(definition: ProcessDefinition) -> dict[str, Readers]:
     return found
 
 
-def member_reads(block: StepNode, step: StepNode, names: Sequence[str]) -> Readers:
-    """Return the reads that follow one of an operation's nested steps, such as in a transaction."""
-    if step.output.mode is not OutputMode.KEEP:
-        return output_reads([*_nested(block.members), block], step, names)
+def member_reads(block: StepNode) -> dict[str, Readers]:
+    """Like `later_reads`, for the nested steps of an operation such as a transaction."""
     found: dict[str, Readers] = {}
     pending = _walk(block.members, {}, found)
     if result := block.config.optional_expression("result"):
         _note(found, pending, [path[0] for path, _ in paths_read(result.source)], block.path)
-    return found.get(step.path, {})
-
-
-def _nested(steps: Sequence[StepNode]) -> Iterator[StepNode]:
-    for step in steps:
-        yield step
-        for inner in step.paths.values():
-            yield from _nested(inner)
-
-
-def find_loss(readers: Mapping[str, str], kept: Any, reply: Reply) -> str:
-    """Describe the first field that is read later, and that the reply has but `kept` lacks."""
-    result, own = _first_record(reply.values or reply.upcoming), _first_record(kept)
-    for name, reader in readers.items():
-        if name in reply.omitted_fields and name not in own:
-            return _OMITTED.format(name=name, reader=reader)
-        if name == WHOLE:
-            is_lost = kept in (None, {}, "", b"") and bool(result)
-        else:
-            is_lost = name not in own and result.get(name) is not None
-        if is_lost:
-            return f"{describe(name, reader)}; {HINT}"
-    return ""
-
-
-def _first_record(value: Any) -> dict[str, Any]:
-    while isinstance(value, list | tuple) and value:
-        value = value[0]
-    return value if isinstance(value, dict) else {}
-
-
-def output_reads(every: Sequence[StepNode], step: StepNode, names: Sequence[str]) -> Readers:
-    """Return the later steps that read these fields from the place where a step outputs."""
-    into = step.output.into
-    found: Readers = {}
-    for later in every[[one.path for one in every].index(step.path) + 1 :]:
-        for path in _paths_read(later):
-            name = next(iter(path[1:]), "") if into and path[0] == into else "" if into else path[0]
-            if name in names:
-                found.setdefault(name, later.path)
-        if not into and later.output.mode is not OutputMode.KEEP and not later.paths:
-            break  # Further steps may read the fields of another document.
     return found
 
 
@@ -110,41 +83,38 @@ def is_lookup(trigger: TriggerNode) -> bool:
     return trigger.capabilities.serves_api and trigger.config.text("method") == "GET"
 
 
-def describe(name: str, reader: str) -> str:
-    """Return the warning about one later read."""
-    if name != WHOLE:
-        return f"the result is discarded, but step {reader} reads `{name}`, which the input lacks"
-    recipient = f"step {reader}" if reader else "the caller"
-    return f"the result is discarded, so {recipient} gets an empty document"
-
-
-def names_read(step: StepNode) -> Iterator[str]:
-    """Yield the top-level fields of its input that a step names."""
-    return (path[0] for path in _paths_read(step))
-
-
-def _paths_read(step: StepNode) -> Iterator[Sequence[str]]:
+def _expressions(step: StepNode) -> list[Expression]:
     own = [step.config.anything(name) for name in step_roles.input_settings(step)]
     keys = (step.effect_key, step.once_key, step.record_key, step.source_version)
-    for expression in expressions_in([step.when, *keys, *own, *step.config.named.values()]):
-        yield from (path for path, _ in paths_read(expression.source))
+    return list(expressions_in([step.when, *keys, *own, *step.config.named.values()]))
 
 
 def _walk(steps: Sequence[StepNode], pending: _Pending, found: dict[str, Readers]) -> _Pending:
     for step in steps:
         if pending:
             # The settings of a loop may read the output of its body.
-            names = [] if step.capabilities.feeds_back else [*names_read(step)]
+            own = [] if step.capabilities.feeds_back else _expressions(step)
+            names = [path[0] for one in own for path, _ in paths_read(one.source)]
             _note(found, pending, [*names, *[WHOLE] * _sends_document(step)], step.path)
+            names = [name for one in own for name in one.program.fields.get("parent", ())]
+            _note(found, pending, names, step.path, of_parent=True)
+            _walk(step.members, pending, found)
         pending = _after_paths(step, pending, found) if step.paths else _after(step, pending)
     return pending
 
 
-def _note(found: dict[str, Readers], pending: _Pending, names: list[str], reader: str) -> None:
+def _note(
+    found: dict[str, Readers],
+    pending: _Pending,
+    names: list[str],
+    reader: str,
+    *,
+    of_parent: bool = False,
+) -> None:
     for path, added in pending.items():
-        for name in names:
+        for name in names if path.startswith(_PARENT) == of_parent else ():
             if name not in added and not (name == WHOLE and added):
-                found.setdefault(path, {}).setdefault(name, reader)
+                found.setdefault(path.removeprefix(_PARENT), {}).setdefault(name, reader)
 
 
 def _sends_document(step: StepNode) -> bool:
@@ -160,6 +130,9 @@ def _sends_document(step: StepNode) -> bool:
 def _after(step: StepNode, pending: _Pending) -> _Pending:
     output, flow = step.output, step.data_flow
     if discards(step) and not step.capabilities.joins_rows:
+        if returned := step.capabilities.returned_columns:
+            names = returned.names
+            pending = _of_parents(pending) if names is None else _with_fields(pending, set(names))
         return {**pending, step.path: frozenset()}
     if step.capabilities.ends_path or step.capabilities.raises_error:
         return pending if step.when else {}
@@ -169,7 +142,13 @@ def _after(step: StepNode, pending: _Pending) -> _Pending:
         return pending
     if output.mode is OutputMode.INTO:
         return _with_fields(pending, {output.into})
-    return {} if flow.sets is None else _with_fields(pending, set(flow.sets))
+    if step_roles.unpacks(step) or step.kind == "operation":
+        return {_PARENT + at: added for at, added in pending.items() if not at.startswith(_PARENT)}
+    return _of_parents(pending) if flow.sets is None else _with_fields(pending, set(flow.sets))
+
+
+def _of_parents(pending: _Pending) -> _Pending:
+    return {path: added for path, added in pending.items() if path.startswith(_PARENT)}
 
 
 def _after_paths(step: StepNode, pending: _Pending, found: dict[str, Readers]) -> _Pending:
@@ -192,4 +171,4 @@ def _after_paths(step: StepNode, pending: _Pending, found: dict[str, Readers]) -
 
 
 def _with_fields(pending: _Pending, names: set[str]) -> _Pending:
-    return {path: added | names for path, added in pending.items()}
+    return {path: added | names for path, added in pending.items()} | _of_parents(pending)

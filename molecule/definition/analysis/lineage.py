@@ -205,6 +205,9 @@ class Lineage:
             # A parent or a property gets into the value only through the step's expressions.
             return mixed._replace(value=computed([at.value], used | at.condition))
         result = self._result(step, at, used)
+        if output.joins and at.value.rest == NOWHERE:
+            # A returned column supplies only a field that the document lacks.
+            return at._replace(value=Value(computed([result]).rest, at.value.fields))
         if output.mode is OutputMode.KEEP and not is_list:
             return at
         if output.mode is OutputMode.INTO and not is_list:

@@ -164,6 +164,8 @@ def origin(steps: Sequence[StepNode], path: str, field: str = "") -> StepNode | 
         sets = step.data_flow.sets
         if step.output.mode is OutputMode.INTO:
             sets = (step.output.into,)
+        elif step.output.joins and (returned := step.capabilities.returned_columns):
+            sets = tuple(returned.names or ())
         elif step.output.mode is OutputMode.KEEP or step.output.is_property:
             continue
         if sets is None or (field in sets if field else sets):

@@ -2,7 +2,6 @@
 
 from molecule.component.conversions import stored_rows
 from molecule.component.imported_api import MayMissPages
-from molecule.definition.authoring.lost_results import LostResults
 from molecule.definition.process.model import OutputMode, ProcessDefinition, StepNode
 from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.safe_yaml import YamlNode, all_nodes
@@ -19,7 +18,6 @@ def warn(definition: ProcessDefinition, root: YamlNode, findings: Findings) -> N
         for where, node in all_nodes(root)
         if node.kind == "map"
     }
-    lost = LostResults(definition)
     for step in definition.all_steps():
         position = (step.place.line, step.place.column)
         if step.place.file != definition.file or position not in nodes:
@@ -30,7 +28,7 @@ def warn(definition: ProcessDefinition, root: YamlNode, findings: Findings) -> N
             what = f"the replies to all partners of {receiver.type} are sent to {step.connection}"
             hint = "give this step the same `more_connections`, or `[]` if that is meant"
             findings.refuse_deployment(position, where, what, hint)
-        _check_result_use(step, node, where, lost, findings)
+        _check_result_use(step, node, where, findings)
         if isinstance(step.component, MayMissPages) and (
             advice := step.component.paging_advice(step.type)
         ):
@@ -72,17 +70,12 @@ def _check_effect_key_entry(header: str, headers: YamlNode, where: str, findings
             findings.refuse_deployment(position, f"{where}.{name}", what, hint)
 
 
-def _check_result_use(
-    step: StepNode, node: YamlNode, where: str, lost: LostResults, findings: Findings
-) -> None:
+def _check_result_use(step: StepNode, node: YamlNode, where: str, findings: Findings) -> None:
     position = (node.line, node.column)
     is_read_only = step.spec.reads_outside and step.effect is Effect.PURE
-    if is_read_only and step.output.mode is OutputMode.KEEP and "output" not in node.items:
+    if is_read_only and not step.output.is_used and "output" not in node.items:
         what = "this step only reads data, but its result is discarded"
-        hint = "set `output: replace` or `output: {into: NAME}`"
-        findings.warn(position, where, what, hint, code=WarningCode.IGNORED_OUTPUT)
-    elif problem := lost.problem(step, node):
-        findings.risk(WarningCode.IGNORED_OUTPUT, position, where, *problem)
+        findings.warn(position, where, what, "set `output: replace` or `output: {into: NAME}`")
     has_rows = step.kind == "operation" and "rows" in step.spec.fields
     if not has_rows or step.output.mode is not OutputMode.INTO:
         return

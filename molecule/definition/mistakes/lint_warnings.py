@@ -33,7 +33,7 @@ _SQL_PARTS: Final = re.compile(
     re.IGNORECASE | re.DOTALL,
 )
 _UNREAD_PROPERTIES: Final = Mistake(
-    WarningCode.IGNORED_OUTPUT,
+    Severity.ADVICE,
     "`set` writes properties, which no step reads, and leaves the document unchanged",
     "to add a field, use a `map` step with `merge: true`",
 )

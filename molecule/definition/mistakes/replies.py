@@ -3,13 +3,11 @@
 import re
 from collections.abc import Iterator
 from functools import cached_property
-from typing import Any
 
 from molecule.component.contract import Reply, Request
 from molecule.component.doubts import Doubt
 from molecule.definition.analysis import step_roles
 from molecule.definition.mistakes.settings import Mistake
-from molecule.definition.mistakes.shared_fields import SharedFields
 from molecule.definition.process.model import OutputMode, ProcessDefinition, StepNode
 from molecule.definition.process.state_usage import expressions_in
 from molecule.definition.syntax.warning_codes import WarningCode
@@ -23,15 +21,12 @@ class ReplyInspector:
     def __init__(self, definition: ProcessDefinition, step: StepNode) -> None:
         self._definition, self._step = definition, step
 
-    def mistakes(self, request: Request | None, reply: Reply, given: Any) -> Iterator[Mistake]:
-        """Yield the mistakes that the reply for the input `given` reveals, unless accepted."""
+    def mistakes(self, request: Request | None, reply: Reply) -> Iterator[Mistake]:
+        """Yield the mistakes that the reply reveals, unless accepted."""
         find = self._step.capabilities.find_doubts
         for doubt in find(request, reply) if find else ():
             if doubt.code not in self._accepted and not self._is_handled(doubt):
                 yield Mistake(WarningCode(doubt.code), doubt.what, doubt.hint)
-        if request is not None and reply.values and self._shared_fields.is_read:
-            found = self._shared_fields.mistakes(given, reply.values[0], request.target)
-            yield from (one for one in found if one.code not in self._accepted)
 
     def _is_handled(self, doubt: Doubt) -> bool:
         is_discarded = self._step.output.mode is OutputMode.KEEP
@@ -46,10 +41,6 @@ class ReplyInspector:
         texts = [one for one in step.config.all_values() if isinstance(one, str)]
         pattern = rf"(?i)(?:^|\bINTO\s+)[\w.\"`]*?\b{re.escape(table)}\b"
         return any(re.search(pattern, text) for text in texts)
-
-    @cached_property
-    def _shared_fields(self) -> SharedFields:
-        return SharedFields(self._definition, self._step)
 
     @cached_property
     def _blocks(self) -> list[StepNode]:

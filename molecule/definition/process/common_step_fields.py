@@ -12,7 +12,6 @@ from molecule.definition.process.model import OnError, Output, OutputMode, Retry
 from molecule.definition.syntax.findings import did_you_mean
 from molecule.definition.syntax.safe_yaml import YamlNode
 from molecule.definition.syntax.value_reader import ValueReader
-from molecule.definition.syntax.warning_codes import WarningCode
 from molecule.expression.expression import Expression
 from molecule.model.effect import Effect, ErrorClass, WriteKind
 
@@ -67,10 +66,7 @@ class CommonFieldReader:
     where: str
 
     def warn_about_ignored(self, spec: Spec, *, is_operation: bool) -> None:
-        """Warn if `output` or `retry` is set on a step that ignores it.
-
-        These are not errors, because versions already deployed with them must stay loadable.
-        """
+        """Report `output` or `retry` on a step that ignores it."""
         has_paths = bool(spec.per.startswith("block") or spec.paths or spec.named_paths)
         ignored = {}
         if not is_operation:
@@ -96,8 +92,9 @@ class CommonFieldReader:
             if field_node is not None:
                 position = (field_node.line, field_node.column)
                 what = f"`{name}` has no effect on this step"
-                code = WarningCode.IGNORED_OUTPUT if name == "output" else ""
-                self.reader.findings.warn(position, f"{self.where}.{name}", what, hint, code)
+                findings = self.reader.findings
+                report = findings.refuse if name == "output" else findings.warn
+                report(position, f"{self.where}.{name}", what, hint)
 
     def label(self) -> str:
         """Return the step's human-readable label, or "" if it has none."""

@@ -66,7 +66,7 @@ class FieldChecks:
     """The checks of a process. The first execution plans them, so that builds do not pay."""
 
     by_step: Mapping[str, FieldCheck] | None = None
-    after_discards: Mapping[str, Mapping[str, str]] | None = None
+    after_discards: Mapping[str, dict[str, str]] | None = None
     """For each step that discards its result, the fields that later steps read, and by whom."""
     reply_inspectors: dict[str, tuple[Any, int]] = field(default_factory=dict)
     """The `ReplyInspector` of each step, and its remaining allowance."""

@@ -80,6 +80,13 @@ class Output:
     into: str = ""
     is_property: bool = False
     is_default: bool = field(default=False, compare=False)
+    joins: bool = False
+    """With `KEEP`: whether the columns that the step returns are added to the document."""
+
+    @property
+    def is_used(self) -> bool:
+        """Whether later steps may get data from the result."""
+        return self.joins or self.mode is not OutputMode.KEEP
 
 
 @dataclass(frozen=True, slots=True)

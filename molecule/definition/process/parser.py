@@ -55,6 +55,7 @@ from molecule.definition.process.checks import (
     skipped_replacements,
     source_version_checks,
     spread_checks,
+    unused_lookups,
     volatile_checks,
 )
 from molecule.definition.process.model import (
@@ -175,6 +176,7 @@ def _with_checked_writes(definition: ProcessDefinition, findings: Findings) -> P
     newer_event_checks.check(definition, findings)
     bookmark_checks.check(definition, findings)
     returned_file_checks.check(definition, findings)
+    unused_lookups.check(definition, findings)
     return definition
 
 

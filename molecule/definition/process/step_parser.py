@@ -739,6 +739,8 @@ def _output(
             where = f"{fields.where}.output"
             fields.reader.report(fields.node.items["output"], where, what, "remove `output`")
         return Output(OutputMode.KEEP)
+    if capabilities_of(instance).returned_columns and "output" not in fields.node.items:
+        return Output(OutputMode.KEEP, is_default=True, joins=True)
     into = capabilities_of(instance).default_into
     if into and "output" not in fields.node.items:
         return Output(OutputMode.INTO, into)

@@ -19,11 +19,11 @@ from molecule.definition.process.model import (
 )
 from molecule.definition.process.subprocess_calls import PROCESS, RETURNS
 from molecule.definition.shapes import declared, inferred, step_results
-from molecule.definition.shapes.inferred import record, with_field, with_fields
+from molecule.definition.shapes.inferred import Mark, record, with_field, with_fields
 from molecule.definition.shapes.problems import Problem
 from molecule.definition.shapes.settings import Documents, Settings
 from molecule.model.errors import InvalidConfig
-from molecule.model.types.shapes import UNKNOWN, Shape, list_of
+from molecule.model.types.shapes import UNKNOWN, Kind, Shape, list_of
 
 _REGROUPING: Final = (Purpose.UNPACK, Purpose.MATCH, Purpose.SUMMARISE, Purpose.PACK)
 _OK: Final = 200
@@ -127,6 +127,8 @@ class _Walker:
         is_single = _is_transparent(step) and not step_roles.flattens(step)
         if step.spec.per == "list" and step.kind == "step":
             output = replace(output, mode=OutputMode.REPLACE)
+        if output.joins and (returned := traits.returned_columns):
+            return before._replace(value=_with_columns(before.value, returned.names))
         if output.mode is OutputMode.KEEP:
             return before
         if output.mode is OutputMode.INTO:
@@ -227,3 +229,14 @@ def _collected(end: Documents | None) -> Shape:
 def _status(respond: StepNode) -> int | None:
     status = respond.config.template("status")
     return int(status.shape) if status.fixed and str(status.shape).isdecimal() else None
+
+
+def _with_columns(shape: Shape, names: frozenset[str] | None) -> Shape:
+    """Return the shape of a document that a write's columns have joined."""
+    if shape.kind is not Kind.OBJECT:
+        return UNKNOWN
+    if names is None:
+        return replace(shape, is_open=True, annotations={**shape.annotations, Mark.PARTIAL: True})
+    for name in sorted(names.difference(shape.fields)):
+        shape = with_field(shape, name, UNKNOWN)
+    return shape

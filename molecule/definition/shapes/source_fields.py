@@ -184,6 +184,9 @@ class _Planner:
         passes, output = step_roles.keeps_fields(step), step.output
         if step.data_flow.records is Records.FILTERS and (passes or step.capabilities.claims_keys):
             return replace(at, check=None)
+        if output.joins and (returned := step.capabilities.returned_columns):
+            names = returned.names
+            return _Position() if names is None else replace(at, computed=at.computed | names)
         if passes or output.mode is OutputMode.KEEP or output.is_property:
             return at
         if added := _added_fields(step):

@@ -81,6 +81,7 @@ WARNING_CODES: Final = {
     "ignored_idempotency_key": (
         "delete the code, and also the header if different requests can share its value"
     ),
+    "ignored_output": "delete the code, and set `output: keep` where a result is not needed",
     "ignored_transaction": (
         "delete the code, and replace the steps for BEGIN and COMMIT with a `transaction` block"
     ),

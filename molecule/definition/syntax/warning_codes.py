@@ -31,7 +31,6 @@ class WarningCode(StrEnum):
     UNFINISHED_WRITES = auto()
 
     # Wrong values
-    IGNORED_OUTPUT = auto()
     LOST_SORT_ORDER = auto()
     MALFORMED_OUTPUT = auto()
     SKIPPED_NOT_FOUND = auto()

@@ -15,10 +15,12 @@ from molecule.component.conversions import stored_rows
 from molecule.component.http_response import Answer
 from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.data.record_journal.journal import Kind
+from molecule.definition.analysis import discarded_results
 from molecule.definition.analysis.record_safety import bad_records, record_questions
+from molecule.definition.process.checks import record_key_checks
 from molecule.definition.process.model import OnError, OutputMode, StepNode, WhenEmpty
 from molecule.engine.accounting import failures as failure_accounting
-from molecule.engine.flow import located_rows, record_names
+from molecule.engine.flow import located_rows, record_names, write_results
 from molecule.engine.flow.completeness import set_aside_rows, undelivered_rows, unread_records
 from molecule.engine.flow.completeness.incomplete_lists import mark_missing
 from molecule.engine.flow.failures import (
@@ -83,7 +85,33 @@ def with_values(
         # otherwise each result would carry the whole list as its parent
         if node.spec.per != "list":
             run.register_parent(sequence, document)
+    elif failure := unused_result(run, node, document, values):
+        return failure
     return apply_output(node, document, values, types)
+
+
+def unused_result(
+    run: Run, node: StepNode, document: Document, values: SequenceOf[Any]
+) -> Failure | None:
+    """Return a failure if a write has no `output`, although its result needs one."""
+    if not (values and node.output.is_default and node.output.mode is OutputMode.KEEP):
+        return None
+    definition = run.process.definition
+    readers = discarded_results.readers_of(definition, node)
+    if not (readers or node.output.joins):
+        return None
+    failure = write_results.problem(node, readers, document, values)
+    if failure is not None and record_key_checks.is_sent_again_if_failed(definition, node):
+        run.warnings[node.path] = f"warning: {failure.message}"
+        return None
+    return failure
+
+
+def set_aside_written(run: Run, sequence: Sequence, document: Document, failure: Failure) -> None:
+    """Dead-letter a row of a batch that was written, so that no failure repeats the batch."""
+    node = sequence.steps[sequence.index]
+    node = replace(node, on_error=OnError.FAIL_DOCUMENT, has_default_on_error=False)
+    apply_on_error(run, sequence, node, document, failure)
 
 
 def apply_output(
@@ -91,6 +119,8 @@ def apply_output(
 ) -> list[Document] | Failure:
     """Apply an operation's `output` to its reply, without registering a `$parent`."""
     match node.output.mode:
+        case OutputMode.KEEP if node.output.joins:
+            return [write_results.joined(node, document, values, types)]
         case OutputMode.KEEP:
             return [document]
         case OutputMode.INTO:

@@ -32,6 +32,7 @@ from molecule.engine.flow import (
     selection,
     step_contexts,
     step_outcomes,
+    write_results,
 )
 from molecule.engine.flow.failures import (
     compensation,
@@ -592,7 +593,7 @@ def _on_batch_failed(run: Run, frame: Effects, state: Batching, failure: Failure
 
 def _finish_batch(run: Run, frame: Effects, state: Batching, reply: Reply | None) -> None:
     """Finish the documents of the current request; None means the reply is unknown."""
-    has_output = frame.node.output.mode is not OutputMode.KEEP and (reply is None or reply.upcoming)
+    has_output = frame.node.output.is_used and (reply is None or reply.upcoming)
     outputs = list(batch_writes.current(frame))
     written = count_documents(outputs) - len(state.refused)
     if frame.sequence.dropped and run.failed_sequence is None:
@@ -602,8 +603,9 @@ def _finish_batch(run: Run, frame: Effects, state: Batching, reply: Reply | None
             run.with_batches(frame.node, partial(_finish_batch, run, frame, state, reply))
             return
         rows = rejected_rows.load(run, frame)
+        unjoined: list[Document] = []
         if has_output and reply is not None:
-            rows = batch_lookups.with_results(run, frame, rows, reply)
+            rows = batch_lookups.with_results(run, frame, rows, reply, unjoined)
         elif has_output:
             rows = batch_lookups.with_lost_results(run, frame, rows, state.refused)
         settled = rejected_rows.settle(run, frame, state, rows)
@@ -611,7 +613,12 @@ def _finish_batch(run: Run, frame: Effects, state: Batching, reply: Reply | None
             timeline.record(run, frame)
             frame.stage = Stage.IDLE
             return
-        outputs = settled
+        gone = {one.id for one in unjoined}
+        outputs = (
+            run.lists.select(DocumentList(settled), lambda x: x not in gone).items
+            if gone
+            else settled
+        )
     operation_progress.finish_document(frame, outputs)
     if run.load is not None:
         run.load.written += 0 if frame.node.effect is Effect.PURE else written
@@ -640,11 +647,18 @@ def _apply_values(
     if frame.node.capabilities.claims_keys and record_marks.is_wanted(run, frame.node):
         claim = frame.request if values and not values[0]["duplicate"] else None
         document = record_marks.with_claim(document, claim.body["key"] if claim else None)
+    if run.is_redrive and write_results.KEPT_PROPERTY in document.properties:
+        document = document.with_properties({}, without=(write_results.KEPT_PROPERTY,))
     outputs = step_outcomes.with_values(run, frame.sequence, document, values, types)
     if isinstance(outputs, Failure) and isinstance(frame.sequence.parent, Compensation):
         outputs = [document]  # the compensation succeeded even if its reply is unusable
     if isinstance(outputs, Failure):
         request_accounting.count(run, frame, "late")
+        if values and frame.node.output.mode is OutputMode.KEEP:
+            # `on_error` is meant for a write that has failed, and this one has not.
+            is_alone = run.process.definition.options.durability != "volatile"
+            document, outputs = write_results.keeping(frame.node, document, outputs, values, types)
+            return _fail_document(run, frame, document, outputs, is_alone=is_alone)
         return _fail_document(run, frame, document, outputs)
     if failed and frame.pages is None and frame.node.output.mode is OutputMode.REPLACE:
         outputs = located_rows.after_unread(document, outputs, failed)
@@ -957,7 +971,9 @@ def _prepare(run: Run, frame: Effects) -> None:
         if run.held.repeats and wanted is True:
             wanted = repeated_changes.should_send(run, frame, document)
         request = wanted if isinstance(wanted, Failure) else _UNPREPARED if wanted else None
-        frame.batch.append(Prepared(document, request))
+        frame.batch.append(item := Prepared(document, request))
+        if run.is_redrive and (result := write_results.kept(node, document)):
+            item.values, item.types = result
         if request is _UNPREPARED:
             chosen.append(document)
     if frame.batching is None:

@@ -5,8 +5,8 @@ from typing import Any, Final
 
 from molecule.component.contract import NormalizesRequests, Reply, Request
 from molecule.component.keys import key_lists
-from molecule.definition.process.model import OncePer, OutputMode, StepNode
-from molecule.engine.flow import record_marks, step_contexts
+from molecule.definition.process.model import OncePer, StepNode
+from molecule.engine.flow import record_marks, step_contexts, step_outcomes
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.recovery import refused_items
@@ -133,7 +133,7 @@ def on_verified(run: Run, frame: Effects, reply: Reply) -> None:
 
 
 def _stored_result(run: Run, frame: Effects, values: tuple[Any, ...], types: FieldTypes) -> bytes:
-    result = _encode(run, values, types) if _keeps_result(run, frame) else NOT_KEPT
+    result = _encode(run, values, types) if _keeps_result(run, frame, values) else NOT_KEPT
     room_bytes = run.limits.entry_bytes_max // _SHARE_OF_ENTRY - run.unsent.result_bytes
     if len(result) > min(RESULT_BYTES_MAX, room_bytes):
         result = NOT_KEPT
@@ -141,9 +141,12 @@ def _stored_result(run: Run, frame: Effects, values: tuple[Any, ...], types: Fie
     return result
 
 
-def _keeps_result(run: Run, frame: Effects) -> bool:
-    inherited = run.process.definition.progress.inherited.get(frame.node.path)
-    return frame.node.output.mode is not OutputMode.KEEP and not (inherited and inherited.is_last)
+def _keeps_result(run: Run, frame: Effects, values: tuple[Any, ...]) -> bool:
+    node, document = frame.node, frame.sequence.documents[frame.next]
+    inherited = run.process.definition.progress.inherited.get(node.path)
+    if node.output.is_used and not (inherited and inherited.is_last):
+        return True
+    return step_outcomes.unused_result(run, node, document, values) is not None
 
 
 def _encode(run: Run, values: tuple[Any, ...], types: FieldTypes) -> bytes:

@@ -4,9 +4,9 @@ from functools import partial
 from typing import Final
 
 from molecule.component.contract import Reply
-from molecule.definition.analysis import inherited_keys
-from molecule.definition.process.model import OnError, OutputMode, StepNode
-from molecule.engine.flow import record_names, step_outcomes
+from molecule.definition.analysis import discarded_results, inherited_keys
+from molecule.definition.process.model import OnError, StepNode
+from molecule.engine.flow import record_names, step_outcomes, write_results
 from molecule.engine.flow.failures import unknown_results
 from molecule.engine.operations import (
     in_doubt,
@@ -49,7 +49,7 @@ def asks_for_result(frame: Effects, refusal: Refusal) -> bool:
         return False
     if refusal.verdict not in (Verdict.SENT, Verdict.DIFFERS):
         return False
-    return refusal.result in ("", NOT_KEPT.decode()) and node.output.mode is not OutputMode.KEEP
+    return refusal.result in ("", NOT_KEPT.decode()) and node.output.is_used
 
 
 def was_given_up(frame: Effects, refusal: Refusal) -> bool:
@@ -85,16 +85,22 @@ def outputs(
             run, frame, document, refusal, verified
         )
     plan = run.process.definition.progress.inherited[node.path]
-    if refusal.verdict is Verdict.UNCHANGED and not (plan.needs_result and plan.is_conditional):
+    needs_result = plan.needs_result or _needs_columns(run, node, document)
+    if refusal.verdict is Verdict.UNCHANGED and not (needs_result and plan.is_conditional):
         request_accounting.on_not_sent(run, frame, "")
-        if not plan.needs_result:
+        if not needs_result:
             return [document]
         # The later writes need this step's result, so they have not seen the change either.
         step_outcomes.mark_lost(frame.sequence, document, is_wanted=True)
         return []
-    is_reverted = refusal.verdict is Verdict.REVERTED and not plan.needs_result
+    is_reverted = refusal.verdict is Verdict.REVERTED and not needs_result
     code = repeated_changes.REVERTED if is_reverted else repeated_changes.MAY_REPEAT
     return repeated_changes.failure(code, node.path)
+
+
+def _needs_columns(run: Run, node: StepNode, document: Document) -> bool:
+    readers = discarded_results.readers_of(run.process.definition, node)
+    return write_results.may_be_needed(node, readers, document)
 
 
 def _possible_reversal(run: Run, frame: Effects, refusal: Refusal) -> Failure | None:
@@ -129,7 +135,10 @@ def _with_first_result(
     if (
         is_lost
         and reply is None
-        and inherited_keys.needs_result(run.process.definition.steps, node)
+        and (
+            inherited_keys.needs_result(run.process.definition.steps, node)
+            or _needs_columns(run, node, document)
+        )
     ):
         message = (
             f"execution {refusal.execution} has already sent the request for this record, and its "
@@ -147,7 +156,7 @@ def _with_first_result(
             f"records that were already sent were left out, such as by {refusal.execution}"
         )
     request_accounting.on_not_sent(run, frame, DIFFERS if differs else ALREADY_SENT)
-    if refusal.result and not is_lost and node.output.mode is not OutputMode.KEEP:
+    if refusal.result and not is_lost:
         reply = record_keys.decode_result(run, refusal.result)
     if reply is None:
         unknown_results.remember(run, node, document)

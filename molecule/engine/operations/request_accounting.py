@@ -6,12 +6,10 @@ from typing import Any
 from molecule.component.clients.dispatch_client import ExecutionStarted
 from molecule.component.contract import Receipt, Reply
 from molecule.data.record_journal.journal import Heading, Kind
-from molecule.definition.analysis import discarded_results
-from molecule.definition.process.model import OutputMode, StepFlow
+from molecule.definition.process.model import StepFlow
 from molecule.engine.accounting import entries
 from molecule.engine.flow import selection, step_accounting
 from molecule.engine.flow.completeness import (
-    discarded_fields,
     reply_inspection,
     step_warnings,
 )
@@ -30,16 +28,9 @@ def count(run: Run, frame: Effects, name: str, number: int = 1) -> None:
 
 def on_reply(run: Run, frame: Effects, reply: Reply) -> None:
     """Account for a reply to the request of one document, which may be one page of several."""
-    output, documents = frame.node.output, frame.sequence.documents.items
-    if reply.omitted_fields or (
-        output.is_default and output.mode is OutputMode.KEEP and reply.values
-    ):
-        discarded_fields.check(run, frame.node, documents[frame.next], reply)
-    if frame.node.capabilities.find_doubts is not None or frame.node.is_over_http:
-        given = documents[frame.next].value
-        reply_inspection.inspect(run, frame.node, frame.request, reply, given)
-    if discarded_results.MARK in reply.detail:
-        discarded_fields.report_nested(run, frame.node, reply.detail)
+    documents = frame.sequence.documents.items
+    if frame.node.capabilities.find_doubts is not None:
+        reply_inspection.inspect(run, frame.node, frame.request, reply)
     for mark in (step_warnings.VALUE_NOT_STORED, step_warnings.UNFINISHED_WRITES):
         if mark in reply.detail:
             step_warnings.report(run, frame.node, reply.detail, mark)
@@ -115,12 +106,8 @@ def on_batch_written(
 ) -> None:
     """Account for a write of several documents, without those at the indexes in `refused`."""
     repeated_changes.on_sent(run, frame, items, refused)
-    if discarded_results.MARK in reply.detail:
-        discarded_fields.report_nested(run, frame.node, reply.detail)
-    if items and (reply.omitted_fields or reply.upcoming):
-        discarded_fields.check(run, frame.node, items[0], reply)
     if frame.node.capabilities.find_doubts is not None:
-        reply_inspection.inspect(run, frame.node, None, reply, None)
+        reply_inspection.inspect(run, frame.node, None, reply)
     if (flow := step_accounting.counts_requests(run, frame.node)) is None:
         return
     ledger, path = run.ledger, frame.node.path

@@ -28,7 +28,9 @@ CERTAINLY_NOT_DONE: Final = frozenset(
 """Error classes which mean that the effect was rejected, by the target system or before sending."""
 OUTPUT_ERROR_CODE: Final = "output"
 """The request succeeded, but its response could not be applied to the document."""
-APPLIED_CODES: Final = PARTIAL_CODES | {OUTPUT_ERROR_CODE}
+RESULT_KEPT_CODE: Final = "result_unused"
+"""The same, for a document that holds the response, so that its redrive sends nothing."""
+APPLIED_CODES: Final = PARTIAL_CODES | {OUTPUT_ERROR_CODE, RESULT_KEPT_CODE}
 """The codes of requests that have had an effect although their step failed."""
 _REFUSED_LIMITS: Final = frozenset({"too_large"})
 """Codes of the class `limit` for a refused request. Other limits may concern its response."""

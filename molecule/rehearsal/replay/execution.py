@@ -12,6 +12,7 @@ from molecule.component.batches.contract import refuse_batches
 from molecule.component.contract import JointRows, Receipt, Reply, Request
 from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.definition.analysis import step_roles
+from molecule.definition.analysis.discarded_results import uses_result
 from molecule.definition.process.model import OutputMode, StepNode
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.events import Event, RequestFailed, RequestPerformed, StepOutcome
@@ -238,7 +239,7 @@ class ReplayedExecution(SimulatedExecution):
             result = failures.from_error(error).at(step.path)
         if isinstance(result, Failure):
             return RequestFailed(item.call, self._now_ms, 0, result, sent=False)
-        if step.output.mode is not OutputMode.KEEP:
+        if step.output.is_used:
             self._replies.append((step, result))
         batched = None
         if item.earlier is not None:
@@ -287,7 +288,7 @@ class ReplayedExecution(SimulatedExecution):
             await asyncio.to_thread(self._record, step, item.effect_key, joint.read())
         else:
             self._record(step, item.effect_key, [item.request])
-        if step.output.mode is OutputMode.KEEP:
+        if not uses_result(self._process.definition, step):
             return Reply()
         api = self._process.definition.trigger.api
         if step is self._process.definition.steps[-1] and not (api and api.declares_responses):
@@ -309,7 +310,7 @@ class ReplayedExecution(SimulatedExecution):
                     raise NotReplayable(Skip.NEEDS_RESPONSE)
                 return await self._read(member, None)
             writes.append(member)
-            if member.step.output.mode is OutputMode.KEEP:
+            if not uses_result(self._process.definition, member.step):
                 return Reply()
             has_guessed = True
             if (reply := generated_values.placeholder(item.step, member)) is None:

@@ -16,6 +16,8 @@ _ONLY_COPIES: Final = re.compile(r"""(?!.*\b(?:and|or|in)\b)[\w\s$.,:{}"'`]*""",
 def placeholder(block: StepNode, item: PerformRequest) -> Reply | None:
     """Return a marker for each column, or None if a later step may do more than copy one."""
     step, holders = item.step, set(_NAME.findall(item.step.output.into))
+    if step.output.joins and step.capabilities.returns_results:
+        holders = set(step.config.texts("returning"))
     if not (holders and step.capabilities.returns_results) or isinstance(item.request.body, list):
         return None
     for later in step_roles.after(block.members, step.path):

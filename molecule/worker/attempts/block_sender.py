@@ -80,7 +80,6 @@ class BlockSender:
             row = error.failure.row
             self._failure = replace(error.failure, row=None if row is None else indexes[row])
             raise
-        self._warnings |= dict.fromkeys(filter(None, nested.warnings.values()))
         return results
 
     async def _send(self, client: Any, item: PerformRequest) -> Reply | Failure:

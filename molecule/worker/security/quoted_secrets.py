@@ -10,7 +10,7 @@ from dataclasses import replace
 
 from molecule.component.contract import Reply
 from molecule.component.http_response import Answer
-from molecule.definition.process.model import OutputMode, StepNode
+from molecule.definition.process.model import StepNode
 from molecule.engine.protocol.instructions import Commit, Finish
 from molecule.worker.security.redaction import Redactor
 
@@ -25,10 +25,13 @@ async def inspect_reply(
             reply = await asyncio.to_thread(redactor.reply, reply)
         if (detail := redactor.text(reply.detail)) != reply.detail:
             reply = replace(reply, detail=detail)
-        is_used = step.output.mode is not OutputMode.KEEP or step.undo
+        is_used = step.output.is_used or step.undo
         data = (reply.values, reply.upcoming)
         if is_used and redactor.may_occur_in(data):
             quoted |= await asyncio.to_thread(redactor.quotes, data)
+        elif not is_used and step.output.is_default and redactor.may_occur_in(reply.values):
+            # A dead letter keeps this result if a later step needs it.
+            reply = replace(reply, values=tuple(map(redactor.value, reply.values)))
         if reply.failed_records:
             quoted |= await asyncio.to_thread(_quotes_in_failed_records, reply, redactor)
     return reply, quoted

@@ -19,8 +19,7 @@ from molecule.data.rows.row_batches import Rows
 from molecule.definition.analysis import discarded_results
 from molecule.definition.analysis.record_safety import replaced_items
 from molecule.definition.process.model import OutputMode, StepNode
-from molecule.definition.syntax.warning_codes import WarningCode
-from molecule.engine.flow import routing, selection, step_outcomes
+from molecule.engine.flow import routing, selection, step_outcomes, write_results
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.events import StepOutcome
 from molecule.engine.protocol.failures import Failure
@@ -76,8 +75,7 @@ class BlockRun:
         self._names = list(map(block.names_of, documents))
         self._below: dict[str, Names] = {}
         """The variables of the descendants of each document that was split."""
-        self.warnings: dict[str, str] = {}
-        """The warning about each checked step's discarded result, which may be empty."""
+        self._readers: dict[str, discarded_results.Readers] | None = None
 
     async def run(self) -> list[tuple[Any, FieldTypes]]:
         """Return the block's result for each document. Raises `BlockFailed`."""
@@ -169,7 +167,6 @@ class BlockRun:
         if self._batches and takes_batch and len(documents) > 1:
             reply = await self._send_batch(step, documents)
             if isinstance(reply, Reply):
-                self._check_result(step, documents[0], reply)
                 return await asyncio.to_thread(self._batch_outputs, step, documents, reply)
             if reply.code != NO_BATCHES:
                 raise self._failed(step, None if reply.row is None else documents[reply.row], reply)
@@ -178,21 +175,8 @@ class BlockRun:
             reply = await self._send(await asyncio.to_thread(self._single, step, one))
             if isinstance(reply, Failure):
                 raise self._failed(step, one, reply)
-            self._check_result(step, one, reply)
             outputs += self._outputs(step, one, reply.values, reply.types)
         return outputs
-
-    def _check_result(self, step: StepNode, document: Document, reply: Reply) -> None:
-        """Warn if a later nested step reads what only the step's first reply had."""
-        has_result = step.capabilities.returns_results or "rows" in step.spec.fields
-        may_lose = reply.omitted_fields or (has_result and discarded_results.discards(step))
-        is_accepted = WarningCode.IGNORED_OUTPUT in step.accepted_warnings
-        if may_lose and not is_accepted and step.path not in self.warnings:
-            readers = discarded_results.member_reads(self._item.step, step, reply.omitted_fields)
-            kept = document.value if step.output.mode is OutputMode.KEEP else reply.values
-            loss = discarded_results.find_loss(readers, kept, reply)
-            warning = f"warning: step {step.id}: {loss}{discarded_results.MARK}"
-            self.warnings[step.path] = loss and warning
 
     def _check_distinct_keys(self, step: StepNode, documents: list[Document]) -> None:
         """End a batch before a second version of a record, whose rows would join the first's."""
@@ -230,7 +214,7 @@ class BlockRun:
     def _batch_outputs(
         self, step: StepNode, documents: list[Document], reply: Reply
     ) -> list[Document]:
-        if step.output.mode is OutputMode.KEEP:
+        if not (step.output.is_used and reply.upcoming):
             return documents
         outputs = []
         for at, (one, values) in enumerate(zip(documents, reply.upcoming, strict=True)):
@@ -241,12 +225,23 @@ class BlockRun:
     def _outputs(
         self, step: StepNode, document: Document, values: Sequence[Any], types: FieldTypes
     ) -> list[Document]:
-        outputs = step_outcomes.apply_output(step, document, values, types)
+        outputs = self._unused_result(step, document, values) or step_outcomes.apply_output(
+            step, document, values, types
+        )
         if isinstance(outputs, Failure):
             raise self._failed(step, document, outputs)
         if step.output.mode is OutputMode.REPLACE:
             self._register_parent(document)
         return outputs
+
+    def _unused_result(
+        self, step: StepNode, document: Document, values: Sequence[Any]
+    ) -> Failure | None:
+        if not step.output.joins:
+            return None
+        if self._readers is None:
+            self._readers = discarded_results.member_reads(self._item.step)
+        return write_results.problem(step, self._readers.get(step.path, {}), document, values)
 
     def _register_parent(self, document: Document) -> None:
         value = tagged(document.value, document.declared) if document.types else document.value

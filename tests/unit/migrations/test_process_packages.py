@@ -104,6 +104,17 @@ def test_a_stored_version_is_held_if_its_own_idempotency_key_was_not_sent():
     assert not process_packages.may_be_held(process_packages.migrate(new))
 
 
+@pytest.mark.parametrize(
+    ("output", "values", "is_held"),
+    [("", "", True), (", output: keep", "", False), ("", ", values: {id: id}", False)],
+)
+def test_a_stored_version_is_held_if_returned_columns_would_be_sent_on(output, values, is_held):
+    insert = "{id: %s, type: sql.insert, connection: db, table: t%s}"
+    steps = f"{insert % ('a', f', returning: id{output}')}, {insert % ('b', values)}"
+    old = process_packages.with_marks_of_age(stored(steps, 2), 5, {12: 1})
+    assert process_packages.may_be_held(process_packages.migrate(old)) == is_held
+
+
 DIFF = "{id: d, type: diff, by: ref}"
 JOINED = """'id & "-" & suffix'"""
 

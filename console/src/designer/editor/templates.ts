@@ -51,7 +51,7 @@ function startingSettings(component: Component): Fields {
   if (type === "dedup") return { in_progress: "fail" };
   // By default, the row replaces the document, and a document without a row is dropped.
   if (type === "sql.lookup") return { output: { into: "row" } };
-  // By default, the result is discarded. With `replace`, a call without one would drop the document.
+  // By default, only a single row joins the document. With `replace`, a call without one would drop the document.
   if (type === "sql.call") return { rows: "all", output: { into: "result" } };
   if (type === "odata.action") return { output: { into: "result" } };
   if (kind !== "trigger") return {};

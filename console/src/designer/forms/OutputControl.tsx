@@ -8,7 +8,7 @@ const CHOICES = {
   keep: "Discard it and keep the document",
   property: "Put it into a property",
 };
-const DISCARDS = "Default (discard it and keep the document)";
+const DISCARDS = "Default (keep the document, and add any returned columns)";
 const NAMED = ["into", "property"];
 const FIRST_NAME = "result";
 

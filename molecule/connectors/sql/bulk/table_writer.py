@@ -216,7 +216,7 @@ class TableWriter:
         for values in map(self.dialect.marked_parameters, rows.values(), rows.row_types()):
             result = await self.dialect.run_statement(self.connection, statement, values)
             self.counts.add(1, result.rowcount)
-            self.counts.returned = column_names(result)
+            self.counts.returned, self.counts.result = column_names(result), result
 
     async def _execute_many(self, statement: Statement, rows: Rows) -> None:
         await self._execute_each(statement, rows)

@@ -4,11 +4,14 @@ import re
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from itertools import compress
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from molecule.component.contract import Receipt
 from molecule.connectors.sql.dialects.interception import Interception
 from molecule.support.sql_tokens import SqlText
+
+if TYPE_CHECKING:
+    from molecule.connectors.sql.dialects.first_rows import Result
 
 _WRITE: Final = re.compile(
     r"\s*(?:INSERT|UPDATE|DELETE|MERGE|REPLACE)\s+"
@@ -38,6 +41,8 @@ class WriteCounts:
     """The uncounted deletions whose rows are still there, without a known reason."""
     returned: tuple[str, ...] = ()
     """The columns of the result that a process's own statement has returned."""
+    result: "Result | None" = None
+    """That result, if the statement has run for a single row."""
     _sent: int = 0
 
     def add(self, sent: int, count: int) -> None:

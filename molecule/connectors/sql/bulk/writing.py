@@ -29,8 +29,6 @@ class Written(NamedTuple):
     """Whether the effect ledger had the keys of all documents, or of rows that replace them."""
     results: Sequence[TypedResult] = ()
     """The `returning` columns of each document."""
-    omitted: tuple[str, ...] = ()
-    """The columns that the database returned, although the step does not output them."""
 
     def detail(self, summary: str = "") -> str:
         """Return the text for the step's timeline."""

@@ -29,7 +29,6 @@ class RoutineCall:
     rows_max: int
     """A dialect keeps at most one more row of each result, which makes the step fail."""
     outputs_all: bool = False
-    outputs_rows: bool = True
     is_outside_transaction: bool = False
     """Set for the second try, after the dialect has raised an error with the code `must_commit`."""
     may_catch_errors: bool = False

@@ -9,11 +9,11 @@ from molecule.component.batches.contract import refuse_batches
 from molecule.component.contract import CallContext
 from molecule.connector_base.sql.statement import Statement
 from molecule.connector_base.support.pools import callers
+from molecule.connectors.sql import returned_rows
 from molecule.connectors.sql.bulk import effect_ledger
 from molecule.connectors.sql.bulk.table_writer import TableWriter
 from molecule.connectors.sql.bulk.writing import Written
 from molecule.connectors.sql.connector import Sql
-from molecule.connectors.sql.dialects.first_rows import column_names
 from molecule.connectors.sql.dialects.mysql import procedure_calls as mysql_calls
 from molecule.connectors.sql.dialects.mysql.dialect import Mysql
 from molecule.connectors.sql.dialects.postgresql.dialect import Postgresql
@@ -23,7 +23,6 @@ from molecule.connectors.sql.procedures.own_commits import ProcedureRun, must_co
 from molecule.data.rows.row_batches import Rows
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import EffectKey
-from molecule.model.types.field_types import NO_TYPES
 
 _KEY_SUFFIX: Final = " call"
 """A statement's ordinary key means that it is done. This one means only that it has started."""
@@ -105,13 +104,17 @@ class CallStatement:
         dialect, statement = client.dialect, self._statement
         call = replace(call, effect_key=EffectKey(call.effect_key + _KEY_SUFFIX))
         routine = RoutineCall(
-            f"`{statement.summary}`", call, 0, outputs_rows=False, is_outside_transaction=True
+            f"`{statement.summary}`",
+            call,
+            client.rows_max,
+            stop_query=client.stop_mysql_query,
+            is_outside_transaction=True,
         )
         run = ProcedureRun(client, call, routine, self._exactly_once)
         values = dialect.marked_parameters(rows.values()[0], rows.types)
         async with run.transaction() as connection:
-            if await run.earlier_result(connection):
-                return Written(None, is_repeat=True)
+            if earlier := await run.earlier_result(connection):
+                return Written(None, is_repeat=True, results=[earlier])
             if isinstance(dialect, Postgresql):
                 results = [await dialect.run_procedure(connection, statement, values)]
             else:
@@ -120,6 +123,7 @@ class CallStatement:
                     connection,
                     lambda literal: statement.substitute(lambda name: literal(converted[name])),
                 )
-            await run.store(connection, ([], NO_TYPES))
-        omitted = tuple(name for result in results for name in column_names(result))
-        return Written(None, routine.changed, omitted=omitted)
+            routine.has_returned = True
+            returned = await returned_rows.read(client, connection, next(iter(results), None))
+            await run.store(connection, returned)
+        return Written(None, routine.changed, results=[returned])

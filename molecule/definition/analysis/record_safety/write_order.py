@@ -8,6 +8,7 @@ from molecule.component.data_flow import Records
 from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.definition.analysis import (
     block_members,
+    discarded_results,
     exclusive_conditions,
     origins,
     rereads,
@@ -157,7 +158,8 @@ class _Analysis:
             skips_written=sender.effect is Effect.ONCE
             or sender.effect_key is not None
             or any(one.capabilities.claims_keys for one in earlier),
-            can_skip=step.output.mode is OutputMode.KEEP or bool(declared.skipped_result),
+            can_skip=not discarded_results.uses_result(self._definition, step)
+            or bool(declared.skipped_result),
             is_opaque=opacity.holds,
             opacity_reason=opacity.reason,
             version_column=declared.version_column.casefold(),

@@ -62,6 +62,14 @@ def check(definition: ProcessDefinition, root: YamlNode, findings: Findings) -> 
         findings.warnings.append(Refusal(*place, "trigger", what, _LISTENER_HINT, _CODE))
 
 
+def is_sent_again_if_failed(definition: ProcessDefinition, step: StepNode) -> bool:
+    """Return whether only a later write keeps the next run from repeating this one."""
+    source = own_source.find(definition) if _lacks_key(definition, step) else None
+    if source is None or not (source.mark or definition.progress.bookmarks):
+        return False
+    return any(_repeats(definition, source, step))
+
+
 def _repeated_by_resend(
     definition: ProcessDefinition, root: YamlNode, steps: list[StepNode]
 ) -> StepNode | None:

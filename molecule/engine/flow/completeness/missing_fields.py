@@ -68,6 +68,10 @@ def check_input(run: Run, sequence: Sequence, check: FieldCheck) -> Failure | No
         return None
     message = "; ".join(one.describe() for one in missing[:_DESCRIBED_MAX])
     message += ". Correct the step or the source, or list the field in `options.optional_fields`"
+    for write, readers in discarded_results.later_reads(run.process.definition).items():
+        if any(one.field.partition(".")[0] in readers for one in missing):
+            message += f". If it comes from the result of step {write}, set `output` there"
+            break
     return Failure(ErrorClass.DATA, "missing_field", message, step)
 
 

@@ -5,7 +5,7 @@ Each worker stops once the replies have used up an allowance.
 Invariant: an inspection changes no document, and fails no execution.
 """
 
-from typing import Any, Final
+from typing import Final
 
 from molecule.component.contract import Reply, Request
 from molecule.definition.mistakes.replies import ReplyInspector
@@ -20,8 +20,8 @@ _CONTAINED: tuple[type[Exception], ...] = (Exception,)
 """The request has taken effect, so a missed warning must not stop the job."""
 
 
-def inspect(run: Run, step: StepNode, request: Request | None, reply: Reply, given: Any) -> None:
-    """Add the mistakes that the reply for the input `given` reveals to the timeline."""
+def inspect(run: Run, step: StepNode, request: Request | None, reply: Reply) -> None:
+    """Add the mistakes that the reply reveals to the timeline."""
     definition = run.process.definition
     inspectors = definition.field_checks.reply_inspectors
     if step.path not in inspectors:
@@ -30,7 +30,7 @@ def inspect(run: Run, step: StepNode, request: Request | None, reply: Reply, giv
     if allowance <= 0 or step.config.in_verify:
         return
     try:
-        mistakes = list(inspector.mistakes(request, reply, given))
+        mistakes = list(inspector.mistakes(request, reply))
     except _CONTAINED:
         mistakes, allowance = [], 0
     for code, what, hint in mistakes:

@@ -28,7 +28,7 @@ CAUSED_BY_DOCUMENT: Final = (ErrorClass.DATA, ErrorClass.PERMANENT)
 
 def remember(run: Run, node: StepNode, document: Document) -> None:
     """Record that a document continues without the response of this step."""
-    if node.output.mode is not OutputMode.KEEP and len(run.unknown_results) < _REMEMBERED_MAX:
+    if node.output.is_used and len(run.unknown_results) < _REMEMBERED_MAX:
         run.unknown_results[document.id] = node.path
 
 

@@ -6,7 +6,8 @@ from molecule.component.contract import Reply
 from molecule.data.rows.columns import Column
 from molecule.data.rows.row_batches import Rows
 from molecule.definition.process.model import OutputMode
-from molecule.engine.flow import selection, step_outcomes
+from molecule.engine.flow import selection, step_outcomes, write_results
+from molecule.engine.operations import request_accounting
 from molecule.engine.state.frames import Effects
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document
@@ -14,8 +15,13 @@ from molecule.model.errors import BrokenInvariant
 from molecule.model.types.field_types import NO_TYPES, FieldTypes, nest
 
 
-def with_results(run: Run, frame: Effects, rows: Rows, reply: Reply) -> Rows:
-    """Apply `output` to each row that has an entry in `reply.upcoming`, of at most one value."""
+def with_results(
+    run: Run, frame: Effects, rows: Rows, reply: Reply, failed: list[Document]
+) -> Rows:
+    """Apply `output` to each row that has an entry in `reply.upcoming`, of at most one value.
+
+    A row whose returned columns cannot join it becomes a dead letter, and is added to `failed`.
+    """
     output, results = frame.node.output, reply.upcoming
     is_complete = len(results) == len(rows) and None not in results and not reply.upcoming_types
     is_field = output.mode is OutputMode.INTO and not output.is_property
@@ -27,7 +33,14 @@ def with_results(run: Run, frame: Effects, rows: Rows, reply: Reply) -> Rows:
     for index, values in enumerate(results):
         if values is not None:
             types = reply.upcoming_types.get(index, reply.types)
-            documents[index] = _with_values(run, frame, documents[index], values, types)
+            given = documents[index]
+            if failure := step_outcomes.unused_result(run, frame.node, given, values):
+                letter, failure = write_results.keeping(frame.node, given, failure, values, types)
+                failed.append(letter)
+                request_accounting.count(run, frame, "late")
+                step_outcomes.set_aside_written(run, frame.sequence, letter, failure)
+            else:
+                documents[index] = _with_values(run, frame, given, values, types)
     return Rows.of_documents(documents)
 
 

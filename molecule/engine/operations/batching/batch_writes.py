@@ -20,7 +20,7 @@ from molecule.component.contract import Request
 from molecule.data.lists.document_lists import DocumentList
 from molecule.data.lists.list_builder import BATCH_ROWS
 from molecule.definition.process.model import OutputMode, StepNode, WhenEmpty
-from molecule.engine.flow import step_contexts
+from molecule.engine.flow import step_contexts, write_results
 from molecule.engine.flow.failures import error_catching
 from molecule.engine.protocol.events import RequestPerformed
 from molecule.engine.protocol.failures import Failure
@@ -93,6 +93,8 @@ def batching_for(run: Run, sequence: Sequence, node: StepNode) -> Batching | Non
     if has_batches and _looks_up_batches(run, node):
         return Batching(_FIRST_LOOKUP_ROWS)
     if (len(documents) == 1 and not has_batches) or not is_supported(run, node):
+        return None
+    if run.is_redrive and any(write_results.kept(node, one) for one in documents.items):
         return None
     # An intent names one document, so only the documents of a `Batch` can share it.
     return Batching() if node.effect is not Effect.ONCE or has_batches else None

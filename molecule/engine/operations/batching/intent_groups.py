@@ -13,7 +13,7 @@ from itertools import islice
 from typing import Final
 
 from molecule.component.contract import Request
-from molecule.definition.process.model import OutputMode, StepNode
+from molecule.definition.process.model import StepNode
 from molecule.engine.flow import step_contexts
 from molecule.engine.flow.failures import error_catching
 from molecule.engine.operations import record_keys, restored_writes
@@ -117,7 +117,7 @@ def _may_group(run: Run, frame: Effects) -> bool:
 
 def _is_reply_used(run: Run, frame: Effects) -> bool:
     """Return True if a later step receives the replies, which a crash would lose."""
-    if frame.node.output.mode is OutputMode.KEEP:
+    if not frame.node.output.is_used:
         return False
     sequence = frame.sequence
     while sequence.index == len(sequence.steps) - 1:

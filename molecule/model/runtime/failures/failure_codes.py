@@ -87,6 +87,10 @@ EXPLANATIONS: Final[Mapping[str, tuple[str, str]]] = {
         "a step produced output that cannot be used the way the process specifies",
         "change the step's `output`, or give it a document of the form that the message asks for",
     ),
+    "result_unused": (
+        "a write has succeeded, but its result cannot reach the later steps that need it",
+        "set the step's `output`, and redrive the dead letter, which does not repeat the write",
+    ),
     "await_timeout": (
         "no signal arrived within the `timeout` of an `await` step",
         "send the signal earlier, increase the timeout, or catch this code",

@@ -11,7 +11,7 @@ from pydantic import TypeAdapter
 from molecule.cluster.rules.executions import resume_points
 from molecule.cluster.state.cluster_state import ClusterState, Version
 from molecule.definition.resources import environment_codec
-from molecule.engine.protocol.failures import APPLIED_CODES, is_refusal
+from molecule.engine.protocol.failures import APPLIED_CODES, RESULT_KEPT_CODE, is_refusal
 from molecule.model.effect import PARTIAL_CODES
 from molecule.model.encoding.dead_letter_origin import decode_origin
 from molecule.model.errors import (
@@ -70,6 +70,7 @@ def letter_of(row: DeadLetterRow) -> DeadLetter:
         stood_at=stood_at,
         failed_at=failed_at,
         may_be_done=not is_refused or row.error_code in APPLIED_CODES,
+        has_result=row.error_code == RESULT_KEPT_CODE and stood_at == failed_at,
         needs_review=row.error_code in ("change_may_repeat", "change_reverted", *PARTIAL_CODES),
         is_unreadable=is_unreadable,
         is_unsubmitted=is_unreadable and row.step == "trigger",

@@ -136,3 +136,27 @@ async def test_a_corrected_request_is_reported(shop, setting, state, shipped, al
     assert differing == ({name: ("dev", "job")} if alerts else {})
     why = str(await shop.node.read("why", name))
     assert ("left out a request that differs" in why) is (setting == "")
+
+
+DISCARDING = "{id: pay, type: http.request, connection: bank, method: POST, path: /pay, %s}"
+UNLISTED = "{id: new, type: map, to: {id: id}}"
+
+
+@pytest.mark.parametrize("recovery", ["redrive", "next run"])
+async def test_a_discarded_response_that_is_needed_is_kept_until_output_is_set(shop, recovery):
+    await shop.apply(READ, UNLISTED, DISCARDING % KEY, MARK.replace("paid.number", "number"))
+    await shop.run(state="FAILED")
+    assert (await shop.dead_letters(), shop.rows("marks")) == (["result_unused"] * 5, [])
+    await shop.apply(READ, UNLISTED, post(more=KEY), MARK)
+    await (shop.node.bulk("redrive") if recovery == "redrive" else shop.run())
+    assert (shop.sent(), shop.rows("marks")) == (ALL, marks(2))
+
+
+async def test_a_redrive_repeats_no_write_without_a_key_whose_response_was_kept(shop):
+    await shop.apply(DISCARDING % "timeout: 5s", MARK.replace("paid.number", "number"))
+    await shop.run({"id": 1}, state="FAILED")
+    await shop.apply(post(more="timeout: 5s"), MARK)
+    (letter,) = (await shop.node.read("deadletters", state="open"))["items"]
+    await shop.node.act("redrive", letter["id"])
+    await shop.node.settle()
+    assert (shop.sent(), shop.rows("marks")) == ([1], [(1, 1)])

@@ -123,30 +123,16 @@ def test_an_option_without_effect_on_its_step_gets_a_warning() -> None:
 - id: a
   type: try
   retry: {max: 3}
-  output: {into: x}
-  body: [{id: b, type: sort, by: amount, output: keep}]
+  body: [{id: b, type: sort, by: amount}]
   finally: [{id: c, type: map, output: {into: x}, to: {n: amount}, retry: {max: 3}}]
 - {id: d, type: dedup, key: amount, retry: {max: 3}, output: keep, in_progress: fail}
-- {id: e, type: decision, if: amount > 1, output: keep, then: [{id: f, type: stop}]}
 """
     assert lint_warnings(steps) == [
         (
             "7:10 `retry` has no effect on this step (set it on the nested steps that call "
             "external systems, or use `retries` to run the whole body again)"
         ),
-        (
-            "8:11 `output` has no effect on this step (remove it; this step outputs whatever "
-            "its nested steps output)"
-        ),
-        (
-            "9:50 `output` has no effect on this step (remove it; this step always outputs "
-            "the processed list)"
-        ),
-        "10:75 `retry` has no effect on this step (remove it)",
-        (
-            "12:51 `output` has no effect on this step (remove it; this step outputs "
-            "whatever its nested steps output)"
-        ),
+        "9:75 `retry` has no effect on this step (remove it)",
     ]
 
 

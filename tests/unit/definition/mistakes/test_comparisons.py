@@ -4,8 +4,11 @@ from unittest import mock
 
 import pytest
 
+from molecule.config import Limits
+from molecule.definition import package
 from tests.unit.definition.mistakes.catalogue import ANSWERS
-from tests.unit.definition.mistakes.test_beginner_mistakes import linted, reports, repository
+from tests.unit.definition.mistakes.test_beginner_mistakes import reports, repository
+from tests.unit.rehearsal.case_runner import REGISTRY
 
 
 def typed(**types):
@@ -46,8 +49,9 @@ PARALLEL = f"{{id: p, type: parallel, @@paths: {{x: [{FIRST}], y: [{LOG}]}}}}"
         ([PARALLEL.replace("@@", "into: both, ")], ""),
     ],
 )
-def test_a_lookup_whose_result_no_step_can_read_is_reported(steps, advice):
-    check(linted(repository("\n".join(f"- {one}" for one in steps))), advice)
+def test_a_lookup_whose_result_no_step_can_read_is_refused(steps, advice):
+    files = repository("\n".join(f"- {one}" for one in steps))
+    check([one.hint for one in package.read(files, REGISTRY, Limits()).findings], advice)
 
 
 def test_a_decimal_quotient_has_no_rounding_error_in_a_later_step():

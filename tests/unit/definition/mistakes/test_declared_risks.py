@@ -51,26 +51,3 @@ XML = f'<?xml version="1.0" {LATIN}?><a>${{name}}</a>'
 def test_a_hash_of_xml_whose_declaration_is_corrected(first, settings, warns):
     digest = {"type": "data.hash", "as": "sha256", **settings}
     assert codes(first, digest) == ["malformed_output"] * warns
-
-
-INSERT = "INSERT INTO t (name) VALUES (:name)"
-
-
-@pytest.mark.parametrize(
-    ("statement", "settings", "read", "warns"),
-    [
-        (f"{INSERT} RETURNING id", {}, "id", True),
-        (f"{INSERT} returning id AS code, name", {}, "code", True),
-        ("INSERT INTO t (name) OUTPUT inserted.id VALUES (:name)", {}, "id", True),
-        (f"{INSERT} RETURNING id", {"output": {"into": "saved"}}, "saved.id", True),
-        (f"{INSERT} RETURNING id", {"output": {"into": "saved"}}, "saved.rows", False),
-        (f"{INSERT} RETURNING id", {"output": "keep"}, "id", False),
-        (f"{INSERT} RETURNING id, name", {}, "name", False),
-        (f"{INSERT} /* RETURNING id */", {}, "id", False),
-        (f"WITH n AS ({INSERT} RETURNING id) INSERT INTO u SELECT id FROM n", {}, "id", False),
-    ],
-)
-def test_a_returned_column_that_a_later_step_reads(statement, settings, read, warns):
-    execute = {"type": "sql.execute", "connection": "db", "statement": statement, **settings}
-    execute["parameters"] = {"name": "name"}
-    assert codes(execute, {"type": "map", "to": {"x": read}}) == ["ignored_output"] * warns

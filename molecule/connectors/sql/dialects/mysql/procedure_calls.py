@@ -124,7 +124,7 @@ class _Reader:
 
     async def _read_set(self, result: Any) -> None:
         running, rows, count = self._running, [], 0
-        is_output = running.outputs_rows and (running.outputs_all or not self.sets)
+        is_output = running.outputs_all or not self.sets
         try:
             while row := await result._read_rowdata_packet_unbuffered():  # noqa: SLF001
                 count += 1
