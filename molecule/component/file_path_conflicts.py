@@ -8,6 +8,7 @@ from molecule.component.contract import Request
 from molecule.component.spec import Field
 
 SAME_PATH: Final = "on_same_path"
+OVERWRITE_HINT: Final = f"to keep only the last, set `{SAME_PATH}: overwrite`"
 SAME_PATH_FIELD: Final = Field.choice(
     "What to do if two documents of this step would put different content at the same path. "
     "Files that existed before the execution do not count.",

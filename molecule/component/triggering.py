@@ -320,3 +320,22 @@ class Trigger(Protocol):
     async def run(self, context: TriggerContext) -> None:
         """Run until cancelled. Return only if there will never be any more work (`manual`)."""
         ...
+
+
+@dataclass(frozen=True, slots=True)
+class FileReruns:
+    """The consequences of the steps for a file that grows or returns."""
+
+    needs_whole_file: bool = False
+    """Whether the result for the last records alone would be wrong, as a total would."""
+    only_overwrites: bool = False
+    """Whether a second run leaves nothing of the first one."""
+    is_repeatable: bool = False
+    """Whether a second run sends, adds and asks nothing twice."""
+
+
+@runtime_checkable
+class RerunsFiles(Protocol):
+    """A trigger whose files can grow, or return to earlier content."""
+
+    reruns: FileReruns

@@ -481,6 +481,7 @@ SETTINGS: Final = (
         caution="a return status other than 0 now fails; if it is a count or an ID, set "
         "`return_status: output`",
     ),
+    Setting("if_grown", _of(f"{_FILES} object", "watch")),
     Setting("row_lists", _of("sql", "insert", "upsert")),
     Setting("outdated_writes", _OPTIONS),
     Setting(

@@ -6,13 +6,11 @@ from molecule.definition.process.model import OutputMode, ProcessDefinition, Ste
 from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.safe_yaml import YamlNode, all_nodes
 from molecule.definition.syntax.warning_codes import WarningCode
-from molecule.formats.records import SINGLE_RECORD_FORMATS
 from molecule.model.effect import Effect
 
 
 def warn(definition: ProcessDefinition, root: YamlNode, findings: Findings) -> None:
     """Add the warnings for one process. Called processes are checked in their own files."""
-    _check_grown_files(definition, root, findings)
     nodes = {
         (node.line, node.column): (where, node)
         for where, node in all_nodes(root)
@@ -39,26 +37,6 @@ def warn(definition: ProcessDefinition, root: YamlNode, findings: Findings) -> N
             if declared.effect_key_entry and name in node.items:
                 at = f"{where}.{name}"
                 _check_effect_key_entry(declared.effect_key_entry, node.items[name], at, findings)
-
-
-def _check_grown_files(definition: ProcessDefinition, root: YamlNode, findings: Findings) -> None:
-    trigger = definition.trigger
-    if (
-        trigger.capabilities.handles_files
-        and not trigger.config.has("if_grown")
-        and trigger.config.text("per") == "event"
-        and trigger.config.text("format") not in SINGLE_RECORD_FORMATS
-        and any(_repeats_record(definition, step) for step in definition.all_steps())
-    ):
-        node = root.items["trigger"]
-        what = "if a file grows after it was read, all its records run again"
-        hint = "set `if_grown: new_records`, or `all_records` to hide this suggestion"
-        findings.risk(WarningCode.GROWN_FILE, (node.line, node.column), "trigger", what, hint)
-
-
-def _repeats_record(definition: ProcessDefinition, step: StepNode) -> bool:
-    has_key = step.once_per is not None or step.path in definition.progress.inherited
-    return step.effect is Effect.ONCE and not has_key
 
 
 def _check_effect_key_entry(header: str, headers: YamlNode, where: str, findings: Findings) -> None:

@@ -30,6 +30,7 @@ from molecule.definition.analysis.record_safety import (
     ordered_reads,
     rejections,
     replaced_items,
+    reread_files,
     row_checks,
     write_order,
 )
@@ -52,6 +53,7 @@ from molecule.definition.process.checks import (
     replacement_checks,
     retry_checks,
     returned_file_checks,
+    shared_file_checks,
     skipped_replacements,
     source_version_checks,
     spread_checks,
@@ -177,6 +179,8 @@ def _with_checked_writes(definition: ProcessDefinition, findings: Findings) -> P
     bookmark_checks.check(definition, findings)
     returned_file_checks.check(definition, findings)
     unused_lookups.check(definition, findings)
+    shared_file_checks.check(definition, findings)
+    reread_files.connect(definition)
     return definition
 
 

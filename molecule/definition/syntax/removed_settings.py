@@ -14,6 +14,7 @@ from molecule.definition.syntax.safe_yaml import YamlNode
 FIELDS: Final = {
     "detect_refresh": "set `write_kind: clear` on the statement that empties the table",
     "if_error_detected": "set `detect_errors: false` if later steps handle the errors",
+    "if_grown": "expect only the new records of a grown file to run, unless a step needs them all",
     "if_limited": "remove `LIMIT` and similar clauses from a statement with a `cursor`",
     "if_subject_encrypted": "publish only to subjects that do not require encryption",
     "if_unreadable": "correct the unreadable rows of a file that replaces a table",
@@ -74,6 +75,7 @@ WARNING_CODES: Final = {
     ),
     "dropped_duplicate": "delete the code, because a repair of the first run delivers the record",
     "repeated_request": "delete the code, and set `effect: idempotent` on the step",
+    "grown_file": "delete the code, because the earlier records of a grown file no longer run",
     "ignored_decision": (
         "delete the code, and set `on_reject: continue` on the approval if rejected documents "
         "must still be sent"
@@ -96,6 +98,7 @@ WARNING_CODES: Final = {
         "delete the code, and put the read in a `foreach` if it must still run for each document"
     ),
     "omitted_column": "delete the code, because a file now has a column for each mapped field",
+    "overwritten_file": "delete the code, and set `on_same_path: overwrite` on the step",
     "partial_record": "delete the code, because a record is now set aside with its failed part",
     "partial_refusal": (
         "delete the code, and set `atomic: true` if the API refuses a request only as a whole"

@@ -11,7 +11,6 @@ class WarningCode(StrEnum):
 
     # Repeated effects
     FORGOTTEN_KEYS = auto()
-    GROWN_FILE = auto()
     MISSING_ONCE_PER = auto()
     REVERSED_REQUEST = auto()
 
@@ -20,7 +19,6 @@ class WarningCode(StrEnum):
     EARLY_BOOKMARK = auto()
     MISSING_SOURCE_VERSION = auto()
     OVERTAKEN_WRITE = auto()
-    OVERWRITTEN_FILE = auto()
     OVERWRITTEN_VARIABLE = auto()
     SHARED_EFFECT_KEY = auto()
     SHARED_ONCE_PER = auto()

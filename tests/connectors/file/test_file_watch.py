@@ -26,7 +26,9 @@ from tests.components.trigger_fakes import Cluster, Context, Died, Idle
 CSV = "carrier,delay\n" + "".join(f"UA,{number}\n" for number in range(2500))
 
 
-def a_trigger(batch_rows: int = Limits().batch_rows, **fields: str) -> Trigger:
+def a_trigger(
+    batch_rows: int = Limits().batch_rows, steps: str = "{id: a, type: stop}", **fields: str
+) -> Trigger:
     wanted = {
         "pattern": "flights-*.csv",
         "per": "document",
@@ -36,7 +38,7 @@ def a_trigger(batch_rows: int = Limits().batch_rows, **fields: str) -> Trigger:
     body = "\n".join(f"  {name}: {value}" for name, value in wanted.items())
     text = (
         f"molecule: 2\nprocess: late\ntrigger:\n  type: file.watch\n  connection: inbox\n{body}\n"
-        "steps: [{id: a, type: stop}]\n"
+        f"steps: [{steps}]\n"
     )
     parsed = parse_process(text.encode(), "p.yaml", REGISTRY, Limits(batch_rows=batch_rows))
     assert parsed.definition is not None, [str(finding) for finding in parsed.findings]
@@ -63,7 +65,11 @@ def names(root: Path) -> list[str]:
 
 
 def notes(root: Path) -> list[str]:
-    return [path.name for path in (root / ".molecule").rglob("*") if path.is_file()]
+    return [path.name for path in (root / ".molecule").rglob("*") if _is_note(path)]
+
+
+def _is_note(path: Path) -> bool:
+    return path.is_file() and path.name != "moved"
 
 
 async def test_each_record_is_one_execution_with_its_key_and_place(tmp_path: Path) -> None:
@@ -251,7 +257,7 @@ async def test_a_file_that_cannot_be_read_goes_to_failed_with_what_was_good(
     packed = content[:2] == b"\x1f\x8b" or content.startswith(b"no")
     (tmp_path / "flights-1.csv").write_bytes(content)
     cluster = Cluster(finished=True)
-    await live(tmp_path, cluster, a_trigger(compression="gzip" if packed else "none"))
+    await live(tmp_path, cluster, a_trigger(compression="gzip" if packed else "none"), rounds=35)
     assert len(cluster.executions) >= kept
     assert told in cluster.bad[-1][1]
     assert names(tmp_path) == ["failed/flights-1.csv"]

@@ -30,7 +30,7 @@ def append(path, text):
         file.write(text)
 
 
-@pytest.mark.parametrize("fields", [{}, {"per": "event", "if_grown": "new_records"}])
+@pytest.mark.parametrize("fields", [{}, {"per": "event"}])
 async def test_only_the_new_records_of_a_grown_file_run_whenever_the_trigger_dies(tmp_path, fields):
     for dies_at in range(14):
         root, cluster = tmp_path / str(dies_at), Cluster()
@@ -63,20 +63,23 @@ async def test_a_file_may_grow_at_any_moment_before_its_move(tmp_path):
         assert_tidy(root, cluster)
 
 
+@pytest.mark.parametrize("per", ["document", "event"])
+@pytest.mark.parametrize("is_moved", [False, True])
 @pytest.mark.parametrize(
-    ("fields", "added", "expected", "warning"),
-    [
-        ({}, "3\n4\n", ["1", "2", "23", "4"], "was incomplete"),
-        ({"per": "event"}, "\n3\n", ["1", "2", "1", "2", "3"], "if_grown: new_records"),
-    ],
+    ("added", "expected", "places"),
+    [("3\n4\n", ["1", "2", "23", "4"], [f"{NAME}:3"]), ("\n3\n", ["1", "2", "3"], [])],
 )
-async def test_a_record_that_runs_again_is_reported(tmp_path, fields, added, expected, warning):
-    cluster = Cluster()
-    for text in ("a\n1\n2", added):
-        append(tmp_path / NAME, text)
-        context = await live(tmp_path, cluster, a_trigger(**fields))
-    assert submitted(cluster) == expected
-    assert [warning in one for one in context.warnings] == [True]
+async def test_a_record_that_ran_while_cut_off_runs_again_and_is_reported(
+    tmp_path, *, per, is_moved, added, expected, places
+):
+    cluster = Cluster(finished=is_moved)
+    (tmp_path / NAME).write_text("a\n1\n2")
+    await live(tmp_path, cluster, a_trigger(per=per))
+    append(tmp_path / ("done" if is_moved else "") / NAME, added)
+    cluster.finished = True
+    await live(tmp_path, cluster, a_trigger(per=per), rounds=5)
+    assert (submitted(cluster), [place for place, _ in cluster.bad]) == (expected, places)
+    assert_tidy(tmp_path, cluster)
 
 
 async def test_a_longer_file_with_another_start_is_a_new_file(tmp_path):

@@ -1,6 +1,5 @@
 """A watcher reruns the failed part of a file that arrives again, and reports reader warnings."""
 
-import os
 from contextlib import suppress
 from pathlib import Path
 from types import SimpleNamespace
@@ -8,7 +7,6 @@ from types import SimpleNamespace
 import pytest
 
 from molecule.connector_base.file.watch import file_trigger
-from molecule.connector_base.file.watch.folder_scanner import FileVersion
 from molecule.formats import reading
 from tests.components.trigger_fakes import Cluster, Context, Idle
 from tests.connectors.file.test_file_watch import a_trigger, live, names
@@ -53,7 +51,13 @@ async def test_warnings_of_the_reader_are_reported_with_the_file_name(
 @pytest.mark.parametrize(
     ("fields", "prices", "folder"),
     [
-        ({}, "94", "failed"),
+        ({}, "949", "done"),
+        ({"if_duplicate": "set_aside"}, "94", "failed"),
+        (
+            {"steps": "{id: a, type: dispatch, process: pay, accept_warnings: [missing_once_per]}"},
+            "94",
+            "failed",
+        ),
         ({"if_duplicate": "skip"}, "94", "done"),
         ({"if_duplicate": "run"}, "949", "done"),
     ],
@@ -65,17 +69,67 @@ async def test_a_file_that_restores_earlier_content(tmp_path, per, fields, price
     assert [row["price"] for row in context.cluster.values()] == list(prices)
     assert names(tmp_path)[-1] == f"{folder}/flights-2.csv"
     assert context.duplicate_count == 3 - len(prices)
-    assert ("flights-2.csv: was not processed" in str(context.warnings)) == (not fields)
+    assert ("flights-2.csv: was not processed" in str(context.warnings)) == (folder == "failed")
 
 
-@pytest.mark.parametrize(("price", "folder"), [("9", "failed"), ("4", "done")])
-async def test_a_restarted_trigger_finds_the_latest_file(tmp_path, monkeypatch, price, folder):
-    # A test can set the modification time, but not the time of arrival.
-    monkeypatch.setattr(FileVersion, "came_at_ms", property(lambda version: version.modified_ns))
+def prices(cluster):
+    return "".join(row["price"] for row in cluster.values())
+
+
+def deliver(path, price):
+    path.write_text(f"sku,price\nA,{price}\n")
+
+
+SEQUENCES = [("949", "949"), ("944", "94"), ("994", "94"), ("94994", "9494"), ("9497", "9497")]
+
+
+@pytest.mark.parametrize("per", ["document", "event"])
+@pytest.mark.parametrize(("sent", "ran"), SEQUENCES)
+async def test_each_change_of_a_snapshot_runs_across_restarts(tmp_path, per, sent, ran):
     cluster = Cluster(finished=True)
-    for number, each in enumerate(("9", "4", price)):
-        file = tmp_path / f"flights-{number}.csv"
-        file.write_text(f"sku,price\nA,{each}\n")
-        os.utime(file, (number, number))
+    for price in sent:
+        deliver(tmp_path / "flights-1.csv", price)
+        await live(tmp_path, cluster, a_trigger(per=per))
+    assert prices(cluster) == ran
+    assert all(name.startswith("done/") for name in names(tmp_path))
+
+
+@pytest.mark.parametrize(("sent", "ran"), SEQUENCES)
+async def test_a_backlog_of_snapshots_ends_with_its_last_file(tmp_path, sent, ran):
+    for number, price in enumerate(sent):
+        deliver(tmp_path / f"flights-{number}.csv", price)
+    cluster = Cluster()
+    await live(tmp_path, cluster)
+    cluster.finished = True
+    await live(tmp_path, cluster, rounds=9)
+    assert prices(cluster) == ran
+    assert names(tmp_path) == [f"done/flights-{number}.csv" for number in range(len(sent))]
+
+
+@pytest.mark.parametrize("dies_at", range(12))
+async def test_a_restored_snapshot_runs_once_whenever_the_trigger_dies(tmp_path, dies_at):
+    cluster = Cluster(finished=True)
+    for price in "94":
+        deliver(tmp_path / "flights-1.csv", price)
         await live(tmp_path, cluster)
-    assert names(tmp_path)[-1] == f"{folder}/flights-2.csv"
+    deliver(tmp_path / "flights-1.csv", "9")
+    await live(tmp_path, cluster, dies_at=dies_at)
+    await live(tmp_path, cluster)
+    assert (prices(cluster), cluster.groups) == ("949", {})
+
+
+async def test_a_snapshot_that_is_overwritten_twice_during_its_run_ends_right(tmp_path):
+    sent = list("949")
+
+    class Overwriting(Context):
+        async def wait(self, seconds):
+            if self.rounds % 3 == 0 and sent:
+                deliver(tmp_path / "flights-1.csv", sent.pop(0))
+            self.cluster.finished = self.rounds < 8
+            await super().wait(seconds)
+
+    client = SimpleNamespace(root=tmp_path, file_bytes_max=1000, record_bytes_max=1000)
+    context = Overwriting(Cluster(), client, rounds=18)
+    with suppress(Idle):
+        await a_trigger().run(context)
+    assert (prices(context.cluster), names(tmp_path)) == ("949", ["done/flights-1.csv"])

@@ -296,7 +296,8 @@ async def live(client: ObjectClient, cluster: Cluster, **context: Any) -> Contex
 
 
 def names(server: Server) -> list[str]:
-    return sorted(meta["path"] for meta in server.bucket().list().collect())
+    paths = {meta["path"] for meta in server.bucket().list().collect()}
+    return sorted(paths - {".molecule/dev.late/moved"})
 
 
 async def test_a_watch_that_dies_at_any_call_doubles_and_loses_nothing(

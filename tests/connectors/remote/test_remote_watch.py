@@ -82,7 +82,8 @@ async def other_life(server: FileServer, cluster: Cluster, **settings: Any) -> N
 
 
 def notes(server: FileServer) -> list[str]:
-    return [path.name for path in (server.root / ".molecule").rglob("*") if path.is_file()]
+    markers = (server.root / ".molecule").rglob("*")
+    return [path.name for path in markers if path.is_file() and path.name != "moved"]
 
 
 async def test_records_of_a_file_are_executions_and_it_is_moved_when_they_are_over(
@@ -206,7 +207,23 @@ async def test_a_successor_finds_markers_that_have_no_folder(
     await live(client, cluster, dies_at=7)
     await live(client, cluster)
     assert cluster.values() == [{"a": "1"}, {"a": "2"}]
-    assert (server.names(), cluster.groups) == (["done/flights-1.csv"], {})
+    assert server.names() == [".molecule.dev.late.moved", "done/flights-1.csv"]
+    assert cluster.groups == {}
+
+
+@pytest.mark.parametrize("per", ["document", "event"])
+@pytest.mark.parametrize("first", ["", "a\n1\n"])
+async def test_an_upload_that_continues_after_its_move_is_loaded_whole(
+    server: FileServer, client: RemoteFiles, per: str, first: str
+) -> None:
+    cluster, trigger = Cluster(finished=True), a_trigger(server.connector, per=per, every="8s")
+    with server.put("flights-1.csv", first).open("a") as upload:
+        await live(client, cluster, trigger, rounds=7)
+        assert server.names() == [f"{'done' if first else 'failed'}/flights-1.csv"]
+        upload.write("a\n1\n2\n".removeprefix(first))
+    await live(client, cluster, trigger, rounds=5)
+    assert cluster.values() == [{"a": "1"}, {"a": "2"}]
+    assert (server.names(), cluster.groups, notes(server)) == (["done/flights-1.csv"], {}, [])
 
 
 async def test_a_file_that_is_too_large_to_copy_goes_to_failed_and_holds_up_nothing(

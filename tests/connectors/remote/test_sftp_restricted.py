@@ -50,7 +50,11 @@ async def test_a_watched_file_is_moved_without_creating_a_folder() -> None:
         server.put("done/earlier.csv", "")
         await live(client, cluster)
         await client.close()
-        assert server.names() == ["done/earlier.csv", "done/flights-1.csv"]
+        assert server.names() == [
+            ".molecule.dev.late.moved",
+            "done/earlier.csv",
+            "done/flights-1.csv",
+        ]
         assert (cluster.values(), cluster.groups) == ([{"a": "1"}], {})
 
 

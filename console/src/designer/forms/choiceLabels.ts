@@ -17,8 +17,7 @@ const CHOICES: Record<string, Record<string, string>> = {
     hold: "Wait for the node",
     fail: "Fail the execution",
   },
-  if_duplicate: { set_aside: "Set it aside", warn: "Warn", skip: "Skip it", run: "Process it" },
-  if_grown: { new_records: "Read the new records", all_records: "Read all records" },
+  if_duplicate: { auto: "Automatic", set_aside: "Set it aside", skip: "Skip it", run: "Process it" },
   isolation: { shared: "Share a worker", process: "Use a worker of its own" },
   local_timestamps: { timestamp_ntz: "Timestamp without a time zone", string: "Text" },
   method: {

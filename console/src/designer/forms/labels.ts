@@ -28,7 +28,6 @@ const LABELS: Record<string, string> = {
   if_duplicate: "If a file is a duplicate",
   if_empty: "If there are no rows",
   if_exists: "If the file exists",
-  if_grown: "If a file grows after it was read",
   if_incomplete: "If earlier rows failed",
   if_request_differs: "If a sent record has changed",
   in_progress: "If another execution has the key",

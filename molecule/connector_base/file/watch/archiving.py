@@ -20,6 +20,7 @@ from molecule.connector_base.file.watch.folder_scanner import (
     digest_at,
 )
 from molecule.connector_base.file.watch.markers import Markers
+from molecule.connector_base.file.watch.moved_files import MovedFile, MovedFiles
 from molecule.model.errors import StepError, Unavailable
 
 _DIGEST_PREFIX_LENGTH: Final = 8
@@ -43,18 +44,21 @@ class Archiver:
 
     folder: WatchedFolder
     markers: Markers
+    moved: MovedFiles
     failed_folder: str
     report_unread: Callable[[StableFile, str], Awaitable[None]]
     """Records a dead letter for a file that will not be read, with the reason."""
 
-    async def move(self, file: StableFile, into: str) -> MoveResult:
+    async def move(self, file: StableFile, into: str, facts: MovedFile) -> MoveResult:
         """Move a file without overwriting a different one.
 
-        After `MOVED`, the caller deletes the progress record and then the marker `file.digest`.
+        After `MOVED`, the caller deletes the progress record, saves `moved`, and then deletes the
+        marker `file.digest`.
         """
         to = await self._free_name(file, into)
         marker = {"name": file.name, "folder": into, "to": to, "size": file.version.size}
-        await self.markers.write(file.digest, json.dumps(marker).encode())
+        facts = facts._replace(to=to)
+        await self.markers.write(file.digest, json.dumps(marker | {"facts": facts}).encode())
         try:
             await self.folder.move(file.name, to, file.version)
         except FileChanged:
@@ -62,6 +66,7 @@ class Archiver:
             result = MoveResult.TOUCHED if is_same else MoveResult.REPLACED
         else:
             if not await self._move_back_if_unread(file, to):
+                self.moved.add(facts)
                 return MoveResult.MOVED
             result = MoveResult.REPLACED
         await self.markers.remove(file.digest)
@@ -80,9 +85,14 @@ class Archiver:
             return digest not in [await digest_at(self.folder, name) for name in names]
         if "to" in marker:
             file = StableFile(name, FileVersion(marker["size"], modified_ns=-1), digest)
-            is_missing = await self.folder.stat(marker["to"]) is None
-            if is_missing or await self._move_back_if_unread(file, marker["to"]):
+            if await self.folder.stat(marker["to"]) is None:
                 return False
+            is_returned = await self._move_back_if_unread(file, marker["to"])
+            is_moved = not is_returned and await digest_at(self.folder, name) != digest
+            if "facts" in marker and (is_returned or is_moved):
+                self.moved.add(MovedFile(*marker["facts"])._replace(is_returned=is_returned))
+                await self.moved.save()
+            return is_moved
         return await digest_at(self.folder, name) != digest
 
     async def _free_name(self, file: StableFile, into: str) -> str:

@@ -18,7 +18,7 @@ from concurrent.futures import Executor
 from contextlib import closing
 from dataclasses import dataclass, field, replace
 from functools import partial
-from itertools import islice
+from itertools import islice, takewhile
 from typing import Any, ClassVar, Final
 
 from molecule.component.capabilities import CoreCapabilities
@@ -27,6 +27,7 @@ from molecule.component.spec import Field
 from molecule.component.triggering import (
     TRIGGER_PROPERTY,
     BadRecord,
+    FileReruns,
     GroupProgress,
     GroupRecord,
     Stamp,
@@ -36,6 +37,7 @@ from molecule.component.triggering import (
 )
 from molecule.connector_base.file.connector import FileLocked, SizeLimits
 from molecule.connector_base.file.path_style import PathStyle
+from molecule.connector_base.file.watch import unfinished_files
 from molecule.connector_base.file.watch.archiving import Archiver, MoveResult
 from molecule.connector_base.file.watch.concurrent_files import (
     FILES_MAX,
@@ -61,10 +63,12 @@ from molecule.connector_base.file.watch.folder_scanner import (
     OpenFile,
     StableFile,
     WatchedFolder,
-    equals_newest,
 )
-from molecule.connector_base.file.watch.grown_files import Readings, unchanged_records
+from molecule.connector_base.file.watch.grown_files import EarlierPart, Readings, compare
+from molecule.connector_base.file.watch.late_writes import LateWrites
 from molecule.connector_base.file.watch.markers import Markers
+from molecule.connector_base.file.watch.moved_files import MARKER_KEY, MovedFile, MovedFiles
+from molecule.connector_base.file.watch.repeated_files import RepeatedFiles, arrival
 from molecule.connector_base.file.watch.shared_listing import SharedListing, subscribe
 from molecule.connector_base.file.watch.whole_file import WholeFile
 from molecule.formats import records
@@ -97,26 +101,32 @@ _CHECKED_PER_POLL_MAX: Final = 64
 """Maximum number of files to check for completion in one poll."""
 _CLOCK_TICKS_MS: Final = 2
 """Rounding must not shorten an interval, or a file would just miss an equal `stable_for`."""
+_SETTING_ASIDE: Final = ("auto", "set_aside")
 _STATES: Final = ("completed", "failed")
 _SAMPLE_CHUNK_BYTES: Final = 64 * 1024
 _FINAL: Final = ErrorClass.PERMANENT
 _REMOVED: Final = "the file was removed or replaced before it was read to its end"
-_ADVICE: Final = "raise `stable_for`, or have the writer rename finished files"
-_RUNS_AGAIN: Final = (
-    "the file grew after it was read, and all its records run again; set `if_grown: new_records`, "
-    f"{_ADVICE}"
-)
+_ADVICE: Final = "have the sender write under another name, and rename the finished file"
 _DUPLICATE: Final = (
     "was not processed and moves to the `failed` folder, because it is a duplicate of an earlier "
-    "file; to process a file that restores earlier data, set `if_duplicate: run`"
+    "file; to process such files, and repeat their effects, set `if_duplicate: run`"
 )
 _UNREADABLE: Final = (
     "moved to the `failed` folder, because it is unreadable or has only bad records; its dead "
     "letters give the reasons"
 )
-_INCOMPLETE_RECORD: Final = (
-    "the file grew after it was read, and its last record then was incomplete; that record runs "
-    f"again in full; {_ADVICE}"
+_CUT_RECORD: Final = (
+    "this record was processed while it was still cut off, and has been submitted again in full; "
+    f"check that the target kept nothing of its first form; to prevent this, {_ADVICE}"
+)
+_CUT_FILE: Final = (
+    "the file grew after its first part was processed, and a step needs the whole file; undo the "
+    f"effects of that part, and move the file into the watched folder; to prevent this, {_ADVICE}"
+)
+_NO_HEADER: Final = (
+    "the file lacks the columns of the previous file of its name, so it may be the rest of that "
+    "file, which was moved while its writer paused; add the header or join the two files, and "
+    f"move the result into the watched folder; to prevent this, {_ADVICE}"
 )
 
 FIELDS: Final[Mapping[str, Field]] = {
@@ -137,25 +147,20 @@ FIELDS: Final[Mapping[str, Field]] = {
         default="event",
     ),
     "stable_for": Field.duration(
-        "How long a file must stay unchanged before it is read. Set this above the "
-        "longest pause of the program that writes the file, or have that program rename "
-        "finished files; otherwise a partial file is read.",
+        "How long a file must stay unchanged before it is read. If a file "
+        "[grows later](../reference/formats.md#files-that-are-still-being-written), its new "
+        "records run then.",
         default="1s",
-    ),
-    "if_grown": Field.choice(
-        "Which records run if a file grows after it was read and before it is moved. The "
-        "default is `new_records` with `per: document`, and `all_records` with `per: event`.",
-        ("new_records", "all_records"),
-        required=False,
     ),
     "if_duplicate": Field.choice(
         "Handling of a file with the same content as an earlier one within the `dedup_window`. "
         "`run` processes it if its name or modification time differs. `skip` treats it as "
         "completed. `set_aside` does that only if it repeats the latest file, and otherwise "
-        "moves it to the `failed` folder with a warning.",
-        ("set_aside", "skip", "run"),
-        default="set_aside",
-    ),
+        "moves it to the `failed` folder with a warning. `auto` processes such a file instead, "
+        "unless a step would send or add its records twice.",
+        ("auto", "set_aside", "skip", "run"),
+        default="auto",
+    ).added_in("0.9.0", values=["auto"]),
     "if_same_name": Field.choice(
         "The meaning of a file with the name of one that has failed in the last 90 days. A "
         "`correction` is as old as the failed file, so it replaces no record that a later file "
@@ -189,14 +194,19 @@ class _Watch:
     scanner: FolderScanner
     archiver: Archiver
     readings: Readings
+    moved: MovedFiles
+    repeats: RepeatedFiles
+    late_writes: LateWrites
     in_progress: dict[str, StableFile] = field(default_factory=dict)
     """The files that are submitted and not yet moved, by digest."""
     read_errors: set[str] = field(default_factory=set)
     """The names of the files whose read error was reported."""
     locked: set[str] = field(default_factory=set)
     """The digests of the finished files whose lock was reported."""
-    latest: str = ""
-    """The digest of the last file that was not a duplicate; empty after a restart."""
+    columns: dict[str, list[int]] = field(default_factory=dict)
+    """The checksums of the column names of the files in progress, by digest."""
+    just_moved: list[StableFile] = field(default_factory=list)
+    """The moved files whose markers remain until `moved` is saved."""
     set_aside: set[str] = field(default_factory=set)
     """The digests of the duplicates in progress that may have been meant to undo a later file."""
 
@@ -209,6 +219,7 @@ class FileTrigger(CoreCapabilities, ABC):
     name: ClassVar[str]
     """The trigger's type name, such as `file.watch`."""
     paths = PathStyle()
+    reruns = FileReruns()
     _reports_rows = False
 
     def __init__(self, config: Config) -> None:
@@ -223,8 +234,6 @@ class FileTrigger(CoreCapabilities, ABC):
             self.record_schema = record_schema(self._schema, self._layout)
             self.output_shape = self.record_schema.shape
         self._per_document = config.text("per") == "document"
-        default = "new_records" if self._per_document else "all_records"
-        self._skips_submitted = (config.optional_text("if_grown") or default) == "new_records"
         self._if_duplicate = config.text("if_duplicate")
         self._takes_corrections = config.optional_text("if_same_name") == "correction"
         self._batch_size = config.limits.batch_size
@@ -285,7 +294,8 @@ class FileTrigger(CoreCapabilities, ABC):
         stable = watch.scanner.stable_files(
             files, self.matches, now_ms=listed_ms, by_age=self._by_age
         )
-        due = (file for file in stable if _is_due(file, in_progress, names))
+        is_in_turn = partial(_is_in_turn, watch)
+        due = (file for file in takewhile(is_in_turn, stable) if _is_due(file, in_progress, names))
         readable = (file for file in due if file.name not in watch.read_errors)
         first = list(islice(readable, _SUBMITTED_PER_POLL_MAX))
         with closing(EarlyCopies(watch.scanner, watch.context.now_ms)) as copies:
@@ -294,11 +304,15 @@ class FileTrigger(CoreCapabilities, ABC):
             for file in stable:
                 if taken < _SUBMITTED_PER_POLL_MAX and _is_due(file, in_progress, names):
                     taken += await self._try_to_take(watch, file, copies)
+                if not is_in_turn(file):
+                    break
         is_full = taken >= _SUBMITTED_PER_POLL_MAX
         fault = await self._move_finished_files(watch)
         await self._forget_obsolete(watch)
-        if fault is not None and not is_full:
-            raise fault
+        if not is_full:
+            await watch.late_writes.check()
+            if fault is not None:
+                raise fault
         return is_full
 
     async def sample(self, client: Any, count: int) -> TriggerSample:
@@ -344,14 +358,22 @@ class FileTrigger(CoreCapabilities, ABC):
 
         folder = self.folder(context.client)
         markers = Markers(folder, context.environment, context.process)
-        archiver = Archiver(folder, markers, self._after["failed"], report_unread)
-        readings = Readings(markers)
-        for key in await markers.load(listing):
-            if not readings.restore(key):
-                if await archiver.finish_interrupted(key):
-                    await context.settle_group(self._group(context, key))
-                await markers.remove(key)
-        return _Watch(context, FolderScanner(folder, self._stable_ms), archiver, readings)
+        keys = [key for key in await markers.load(listing) if key != MARKER_KEY]
+        moved = MovedFiles(markers)
+        await moved.load()
+        archiver = Archiver(folder, markers, moved, self._after["failed"], report_unread)
+        readings = Readings(markers, moved)
+        interrupted = [key for key in keys if not readings.restore(key)]
+        if {*interrupted, *readings.digests()} - {moved.latest}:
+            moved.latest = ""  # Another file may have run since the marker was saved.
+        for key in interrupted:
+            if await archiver.finish_interrupted(key):
+                await context.settle_group(self._group(context, key))
+            await markers.remove(key)
+        scanner = FolderScanner(folder, self._stable_ms)
+        repeats = RepeatedFiles(moved, self._if_duplicate == "auto" and self.reruns.is_repeatable)
+        late_writes = LateWrites(context, scanner, moved, self._concurrent)
+        return _Watch(context, scanner, archiver, readings, moved, repeats, late_writes)
 
     async def _move_finished_files(self, watch: _Watch) -> Exception | None:
         """Check the next files in progress, and move those that have finished.
@@ -391,10 +413,26 @@ class FileTrigger(CoreCapabilities, ABC):
             del in_progress[digest]
             if is_over:
                 watch.locked.discard(digest)
+                watch.columns.pop(digest, None)
             else:
                 # Requeue it at the end, so that others are checked next.
                 in_progress[digest] = file
+        await self._finish_moves(watch)
         return fault
+
+    async def _finish_moves(self, watch: _Watch) -> None:
+        """Save the moved files with one write, and delete the markers of their moves."""
+        files, watch.just_moved = watch.just_moved, []
+        if not files:
+            return
+        await watch.moved.save()
+
+        async def unmark(file: StableFile) -> None:
+            await watch.archiver.markers.remove(file.digest)
+
+        await self._concurrent.run(watch.scanner.folder, files, unmark, watch.context.now_ms())
+        for file in files:
+            await unmark(file)
 
     async def _forget_obsolete(self, watch: _Watch) -> None:
         """Delete the progress records of content that is no longer in the folder."""
@@ -434,7 +472,9 @@ class FileTrigger(CoreCapabilities, ABC):
         return is_taken
 
     async def _take(self, watch: _Watch, file: StableFile, copies: EarlyCopies) -> bool:
-        in_progress = watch.in_progress
+        in_progress, scanner = watch.in_progress, watch.scanner
+        if await unfinished_files.has_writer(scanner, file, watch.context.now_ms()):
+            return False
         try:
             content = await copies.open(file)
         except FileTooLarge as error:
@@ -448,41 +488,86 @@ class FileTrigger(CoreCapabilities, ABC):
         with content:
             identified = content.source
             existing = in_progress.get(identified.digest)
-            if existing is not None and existing.name == identified.name:
-                in_progress[identified.digest] = identified  # Only its metadata changed.
+            if existing is not None:
+                if existing.name == file.name and not watch.repeats.is_replaced(existing.digest):
+                    in_progress[identified.digest] = identified  # Only its metadata changed.
+                else:
+                    watch.repeats.on_twin(identified)
             if existing is not None or len(in_progress) >= _FILES_OPEN_MAX:
+                return False
+            if await unfinished_files.seems_cut_off(
+                content, self._declared(watch.context.client), grew=file.name in scanner.growing
+            ) and scanner.postpone(file, unfinished_files.PATIENCE_MS):
                 return False
             await watch.readings.add(identified, content)
             if not await self._submit_file(watch, content):
                 return False
+            watch.repeats.on_submitted(identified)
             in_progress[identified.digest] = identified
             return True
 
-    async def _skip_submitted(self, watch: _Watch, content: OpenFile) -> int:
-        """Return the record number below which a grown file was submitted before it grew."""
-        context, name = watch.context, content.source.display_name
-        skipped = 0
-        for earlier in watch.readings.grown_from(content.source):
-            group = self._group(context, earlier.digest)
-            progress = await context.group(group)
-            await _close(context, group, progress)
-            if not progress.through:
-                continue
-            if not self._skips_submitted:
-                context.report_warning(f"{name}: {_RUNS_AGAIN}")
-                continue
-            through, is_cut = await asyncio.to_thread(
-                unchanged_records,
-                self._read(context, content.chunks(earlier.size)),
-                self._read(context, content.chunks()),
-            )
-            if is_cut:
-                context.report_warning(f"{name}: {_INCOMPLETE_RECORD}")
-            if self._per_document:
-                skipped = max(skipped, min(through, progress.through))
-            elif progress.accepted:
-                skipped = max(skipped, through)
-        return skipped
+    async def _earlier_part(self, watch: _Watch, file: StableFile) -> EarlierPart | None:
+        """Return the longest start of a file that was submitted, and close the earlier groups."""
+        has_resends = (
+            self._if_duplicate != "run" and self._format not in records.SINGLE_RECORD_FORMATS
+        )
+        parts = [
+            EarlierPart(one.size, one.through, is_resend=not one.is_returned)
+            for one in watch.readings.continued(file)
+            if one.is_returned or has_resends
+        ]
+        for earlier in watch.readings.grown_from(file):
+            group = self._group(watch.context, earlier.digest)
+            progress = await watch.context.group(group)
+            await _close(watch.context, group, progress)
+            if progress.through and (self._per_document or progress.accepted):
+                parts.append(EarlierPart(earlier.size, progress.through))
+        return max(parts, key=lambda part: (part.size, not part.is_resend), default=None)
+
+    @property
+    def _needs_whole_file(self) -> bool:
+        return self.reruns.needs_whole_file and not self._per_document
+
+    async def _first_record(
+        self, watch: _Watch, content: OpenFile, *, is_started: bool
+    ) -> int | None:
+        """Return the number of the first record to submit, or None if the file was rejected."""
+        context, file = watch.context, content.source
+        if (earlier := await self._earlier_part(watch, file)) is None:
+            if not await self._lacks_header(watch, content):
+                return 0
+            await self._reject_file(context, file, _NO_HEADER)
+            return None
+        through, cut, has_more = await asyncio.to_thread(
+            compare,
+            self._read(context, content.chunks(earlier.size)),
+            self._read(context, content.chunks()),
+        )
+        if self._per_document and through >= earlier.through:
+            through, cut = earlier.through, None
+        is_whole = self._needs_whole_file and has_more
+        if is_whole and not (earlier.is_resend or self.reruns.only_overwrites):
+            await self._reject_file(context, file, _CUT_FILE)
+            return None
+        if cut is not None and not is_started:
+            # A group of its own keeps this dead letter from counting as an unreadable record.
+            digest = hashlib.sha256(f"cut {file.digest}".encode()).hexdigest()
+            place = StableFile(f"{file.name}:{cut.line}", file.version, digest)
+            await watch.archiver.report_unread(place, _CUT_RECORD)
+        return through if self._skips(earlier) or not has_more else 0
+
+    def _skips(self, earlier: EarlierPart) -> bool:
+        """Return whether the records of an earlier part are left out of the grown file."""
+        return not (self._needs_whole_file or (earlier.is_resend and self.reruns.is_repeatable))
+
+    async def _lacks_header(self, watch: _Watch, content: OpenFile) -> bool:
+        """Return whether a writer seems to have appended to the name of a file that was moved."""
+        file = content.source
+        earlier = [one.columns for one in watch.moved.with_name(file.name) if one.is_completed]
+        if not any(earlier) or watch.moved.with_digest(file.digest) is not None:
+            return False
+        columns, declared = list(filter(None, earlier))[-1], self._declared(watch.context.client)
+        return await asyncio.to_thread(unfinished_files.lacks_header, content, declared, columns)
 
     def _read(
         self, context: TriggerContext, chunks: Iterator[bytes]
@@ -503,18 +588,32 @@ class FileTrigger(CoreCapabilities, ABC):
         file = content.source
         group = self._group(context, file.digest)
         progress = await context.group(group)
+        if progress.known and watch.repeats.is_replaced(file.digest):
+            if not progress.done:
+                return False
+            await context.settle_group(group)  # It belongs to the first arrival of this content.
+            progress = GroupProgress()
         if progress.closed and progress.accepted:
-            watch.latest = file.digest
+            watch.moved.latest = file.digest
             return True
         if progress.closed:
             # The group is closed but empty: a delayed command from an earlier run recreated it. If
             # this is the same file after all, the idempotency keys catch that.
             progress = GroupProgress()
-        skipped = await self._skip_submitted(watch, content)
+        if await self._repeats_grown_file(watch, file):
+            return True
+        skipped = await self._first_record(watch, content, is_started=progress.known)
+        if skipped is None:
+            return True
         if self._per_document:
             progress = replace(progress, through=max(progress.through, skipped))
-        arrival = _arrival(file) if self._if_duplicate == "run" else ""
-        reading = FileProgress(self.name, content, group, progress, context.now_ms(), arrival)
+        prefix = await watch.repeats.key_prefix(file, context.now_ms(), is_started=progress.known)
+        watch.repeats.on_submitted(file)  # Even if the submission is interrupted.
+        prefix = arrival(file) if self._if_duplicate == "run" else prefix
+        if skipped and not self._per_document:
+            # If the file fails and is put back, the whole of it must not count as a duplicate.
+            prefix = f"{prefix}from-{skipped}/"
+        reading = FileProgress(self.name, content, group, progress, context.now_ms(), prefix)
         reading.may_be_corrected = self._takes_corrections
         duplicates_before = context.duplicate_count
         declared = self._declared(context.client)
@@ -550,6 +649,8 @@ class FileTrigger(CoreCapabilities, ABC):
             reading.add_dead_letter(reading.through, file.display_name, str(error), None)
             await context.submit((), reading.record(closed=True))
         log_warnings(context, declared.report, file.display_name)
+        if self._format == "csv":
+            watch.columns[file.digest] = unfinished_files.column_checksums(declared.report.columns)
         if reading.failed_before:
             watch.scanner.failed_before.add(file.digest)
             reading.add_dead_letter(
@@ -560,16 +661,27 @@ class FileTrigger(CoreCapabilities, ABC):
             )
             await context.submit((), reading.record(closed=True))
         elif context.duplicate_count == duplicates_before or (await context.group(group)).accepted:
-            watch.latest = file.digest
-        elif self._if_duplicate == "set_aside" and not await self._repeats_latest(watch, file):
+            watch.moved.latest = file.digest
+        elif self._if_duplicate in _SETTING_ASIDE and not watch.repeats.repeats_latest(file):
             watch.set_aside.add(file.digest)
             context.report_warning(f"{file.display_name}: {_DUPLICATE}")
         return True
 
-    async def _repeats_latest(self, watch: _Watch, file: StableFile) -> bool:
-        if watch.latest:
-            return file.digest == watch.latest
-        return await equals_newest(watch.scanner.folder, self._after["completed"], file)
+    async def _repeats_grown_file(self, watch: _Watch, file: StableFile) -> bool:
+        """Skip a duplicate that the cluster cannot recognize, because it ran in several parts."""
+        earlier = watch.moved.with_digest(file.digest)
+        if earlier is None or not (earlier.has_grown and earlier.is_completed):
+            return False
+        is_latest = watch.repeats.repeats_latest(file)
+        if self._if_duplicate == "run" or (watch.repeats.restores and not is_latest):
+            return False
+        group, name = self._group(watch.context, file.digest), file.display_name
+        await watch.context.submit((), GroupRecord(group, name, earlier.through, closed=True))
+        watch.context.report_duplicate(name)
+        if self._if_duplicate in _SETTING_ASIDE and not is_latest:
+            watch.set_aside.add(file.digest)
+            watch.context.report_warning(f"{name}: {_DUPLICATE}")
+        return True
 
     async def _reject_file(self, context: TriggerContext, file: StableFile, reason: str) -> None:
         """Record a dead letter for a file of which nothing can be submitted."""
@@ -674,6 +786,8 @@ class FileTrigger(CoreCapabilities, ABC):
         progress = await context.group(group)
         if not progress.done:
             return not progress.known
+        if watch.repeats.is_replaced(file.digest):
+            return True  # The name belongs to a later file, even if that has this content again.
         before_growth = [
             await context.group(self._group(context, earlier.digest))
             for earlier in watch.readings.grown_from(file)
@@ -684,16 +798,33 @@ class FileTrigger(CoreCapabilities, ABC):
             progress.through == 0
             or await is_unreadable(scanner, file, self._declared(context.client))
         )
-        is_failed = (
-            progress.failed
-            or unreadable
-            or file.digest in watch.set_aside
+        continued = watch.readings.continued(file)
+        has_failed_part = any(one.failed for one in before_growth) or any(
+            one.has_failed_runs for one in continued
+        )
+        has_failed_runs = (
+            progress.failed > 0
             or file.digest in scanner.failed_before
-            or (self._skips_submitted and any(earlier.failed for earlier in before_growth))
+            or (has_failed_part and not self._needs_whole_file)
         )
-        result = await watch.archiver.move(
-            file, self._after["failed" if is_failed else "completed"]
+        is_set_aside = file.digest in watch.set_aside
+        is_completed = not (has_failed_runs or unreadable or is_set_aside)
+        has_run = progress.accepted > 0 or is_completed or (self._per_document and unreadable)
+        twin = watch.moved.with_digest(file.digest) if not progress.accepted else None
+        part = await self._earlier_part(watch, file)
+        facts = MovedFile(
+            file.name,
+            file.digest,
+            file.version.size,
+            context.now_ms(),
+            is_completed,
+            through=progress.through if has_run else 0,
+            has_failed_runs=has_failed_runs,
+            has_grown=bool((part and self._skips(part)) or (twin and twin.has_grown)),
+            columns=watch.columns.get(file.digest, []),
         )
+        into = self._after["completed" if is_completed else "failed"]
+        result = await watch.archiver.move(file, into, facts)
         if result is MoveResult.TOUCHED:
             return False
         scanner.failed_before.discard(file.digest)
@@ -706,7 +837,8 @@ class FileTrigger(CoreCapabilities, ABC):
             context.report_warning(f"{file.display_name}: {_UNREADABLE}")
         await context.settle_group(group)
         await watch.readings.remove_file(file)
-        await watch.archiver.markers.remove(file.digest)
+        watch.repeats.on_moved(file)
+        watch.just_moved.append(file)
         scanner.forget(file.name)
         return True
 
@@ -727,9 +859,10 @@ async def _close(
     )
 
 
-def _arrival(file: StableFile) -> str:
-    identity = f"{file.display_name}/{file.version.modified_ns}"
-    return f"{hashlib.blake2b(identity.encode(), digest_size=8).hexdigest()}/"
+def _is_in_turn(watch: _Watch, file: StableFile) -> bool:
+    """Return False for a file that restores content in progress, which no later file may pass."""
+    waiting = watch.repeats.waiting.get(file.name) if watch.repeats.waiting else None
+    return not (waiting and waiting.version == file.version and waiting.digest in watch.in_progress)
 
 
 def _is_due(

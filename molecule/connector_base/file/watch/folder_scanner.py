@@ -14,7 +14,7 @@ from typing import BinaryIO, Final, Protocol, Self
 
 from molecule.connector_base.file.watch.encrypted_copy import EncryptedCopy
 from molecule.connector_base.support.lenient_utf8 import escape_invalid_bytes
-from molecule.model.errors import NotFound, StorageFull
+from molecule.model.errors import StorageFull
 
 _CHUNK_BYTES: Final = 256 * 1024
 
@@ -138,6 +138,11 @@ class OpenFile:
         """Return the digest of the first `size` bytes."""
         return _digest(self.chunks(size))
 
+    def last_byte(self) -> bytes:
+        """Return the last byte that the digest covers."""
+        self.file.seek(self.size - 1)
+        return self.file.read(1)
+
     def check_unchanged(self) -> None:
         """Raise `FileChanged` if the file changed after it was opened. A copy never changes."""
         if _size_and_mtime(self.file) != self.state:
@@ -158,6 +163,9 @@ class FolderScanner:
     digests: dict[str, StableFile] = field(default_factory=dict)
     failed_before: set[str] = field(default_factory=set)
     """Digests of files that arrived a second time and had failed executions the first time."""
+    growing: set[str] = field(default_factory=set)
+    """The names of the files whose writer has paused before."""
+    _postponed: dict[str, FileVersion] = field(default_factory=dict)
 
     def stable_files(
         self,
@@ -177,6 +185,13 @@ class FolderScanner:
             for name, version in listed.items()
             if matches(name) and not name.startswith(".")
         }
+        self.growing.intersection_update(present)
+        self.growing.update(
+            name
+            for name, (version, _) in self.seen.items()
+            if name in present and 0 < version.size < present[name].size
+        )
+        self._postponed = {name: one for name, one in self._postponed.items() if name in present}
         self.seen = {
             name: self.seen[name] if self._is_unchanged(name, version) else (version, now_ms)
             for name, version in present.items()
@@ -224,10 +239,20 @@ class FolderScanner:
         self.digests[file.name] = identified
         return identified
 
+    def postpone(self, file: StableFile, delay_ms: int) -> bool:
+        """Require a longer time without changes; return False if this version has had that time."""
+        if self._postponed.get(file.name) == file.version:
+            return False
+        self._postponed[file.name] = file.version
+        self.growing.add(file.name)
+        self.seen[file.name] = (file.version, self.seen[file.name][1] + delay_ms)
+        return True
+
     def forget(self, name: str) -> None:
         """Stop tracking a file that was moved."""
         self.seen.pop(name, None)
         self.digests.pop(name, None)
+        self.growing.discard(name)
 
     def _is_unchanged(self, name: str, version: FileVersion) -> bool:
         return name in self.seen and self.seen[name][0] == version
@@ -275,19 +300,6 @@ async def digest_at(folder: WatchedFolder, name: str) -> str:
             return await asyncio.to_thread(_digest, _chunks(file))
     except FileNotFoundError, PermissionError, FileTooLarge:
         return ""
-
-
-async def equals_newest(folder: WatchedFolder, subfolder: str, file: StableFile) -> bool:
-    """Return whether the newest file in `subfolder` is known to have the content of `file`."""
-    subfolder = subfolder.strip("/")
-    with contextlib.suppress(NotFound, OSError):
-        versions = await folder.files(subfolder)
-        newest_ms = max((version.came_at_ms for version in versions.values()), default=0)
-        for name, version in versions.items():
-            is_candidate = (version.came_at_ms, version.size) == (newest_ms, file.version.size)
-            if is_candidate and await digest_at(folder, f"{subfolder}/{name}") == file.digest:
-                return True
-    return False
 
 
 def _chunks(file: BinaryIO, size: int = sys.maxsize) -> Iterator[bytes]:

@@ -2,7 +2,8 @@
 
 Each time that a file is read, a marker records its name, size and digest. If the name later has
 content that starts with those bytes, the file has grown. The new content has its own progress
-record in the cluster (its group), which starts after the records that were already submitted.
+record in the cluster (its group), which starts after the records that were already submitted. A
+file that was moved has no such marker or group, and `MovedFiles` has its facts instead.
 
 Invariant: a reading and its group are kept while the file that may have grown from it is unmoved.
 """
@@ -17,6 +18,7 @@ from typing import Final, NamedTuple
 
 from molecule.connector_base.file.watch.folder_scanner import OpenFile, StableFile
 from molecule.connector_base.file.watch.markers import Markers
+from molecule.connector_base.file.watch.moved_files import MovedFile, MovedFiles
 from molecule.formats import records
 
 _NAME_DIGEST_LENGTH: Final = 16
@@ -36,14 +38,40 @@ class Reading(NamedTuple):
         return f"{self.name_digest}.{self.digest}.{self.size}.read"
 
 
+class EarlierPart(NamedTuple):
+    """The start of a file that was submitted before the file grew."""
+
+    size: int
+    through: int
+    """The record number below which it was submitted, or 1 if it was submitted as a whole."""
+    is_resend: bool = False
+    """True if the file was delivered again in a longer form, so that it is also a new file."""
+
+
+class Comparison(NamedTuple):
+    """How the records of a grown file differ from those of its earlier part."""
+
+    through: int
+    """The record number below which they agree."""
+    cut: records.Record | None
+    """The earlier form of the record that has changed, because it was read incompletely."""
+    has_more: bool
+
+
 class Readings:
     """The readings of the files that have not been moved yet."""
 
-    def __init__(self, markers: Markers) -> None:
-        self._markers = markers
+    def __init__(self, markers: Markers, moved: MovedFiles) -> None:
+        self._markers, self._moved = markers, moved
         self._by_name: dict[str, dict[str, Reading]] = {}
         self._latest: dict[str, list[Reading]] = {}
         """For each name, this run's latest reading, followed by those that it grew from."""
+        self._continued: dict[str, list[MovedFile]] = {}
+        """For each name, the moved files that the latest reading starts with."""
+
+    def digests(self) -> set[str]:
+        """Return the digests of all readings."""
+        return {digest for known in self._by_name.values() for digest in known}
 
     def restore(self, marker_key: str) -> bool:
         """Add the reading of an earlier run; return False if the marker is of another kind."""
@@ -63,12 +91,28 @@ class Readings:
                 digest = await asyncio.to_thread(content.digest_of_first, earlier.size)
                 latest += [earlier] if digest == earlier.digest else []
         self._latest[reading.name_digest] = latest
+        self._continued[reading.name_digest] = await self._moved_parts(content) if content else []
         if known.get(file.digest) != reading or reading.marker_key not in self._markers:
             known[file.digest] = reading
             # If the folder is not writable, the file still runs, and its move reports the error.
             with suppress(OSError):
                 name = json.dumps({"name": file.name})  # Only a person reads the content.
                 await self._markers.write(reading.marker_key, name.encode())
+
+    async def _moved_parts(self, content: OpenFile) -> list[MovedFile]:
+        if self._moved.with_digest(content.source.digest) is not None:
+            return []  # The file is a duplicate, or was put back to run in full.
+        return [
+            one
+            for one in self._moved.with_name(content.source.name)
+            if one.is_returned or (one.digest == self._moved.latest and not one.has_failed_runs)
+            if one.through and one.size < content.size
+            if await asyncio.to_thread(content.digest_of_first, one.size) == one.digest
+        ]
+
+    def continued(self, file: StableFile) -> list[MovedFile]:
+        """Return the moved files of the same name whose content a file starts with."""
+        return self._continued.get(_name_digest(file.name), [])
 
     def grown_from(self, file: StableFile) -> list[Reading]:
         """Return the earlier readings of a file whose content it starts with."""
@@ -99,6 +143,7 @@ class Readings:
         if not known:
             del self._by_name[reading.name_digest]
             self._latest.pop(reading.name_digest, None)
+            self._continued.pop(reading.name_digest, None)
 
     async def remove_file(self, file: StableFile) -> None:
         """Forget the reading of a file that was moved."""
@@ -107,22 +152,27 @@ class Readings:
             await self.remove(reading)
 
 
-def unchanged_records(
+def compare(
     earlier: Iterator[records.ReadResult], current: Iterator[records.ReadResult]
-) -> tuple[int, bool]:
-    """Return the record number up to which two readings agree, and whether `earlier` has more.
-
-    The earlier reading has more if it ended within a record, which was then read incompletely.
-    """
+) -> Comparison:
+    """Compare the records of a file with those of its earlier part. Blocks."""
     through = 0
-    with suppress(records.UnreadableInput):
-        for before in earlier:
+    try:
+        for before in _readable(earlier):
             after = next(current, None)
             if after is None or _essence(before) != _essence(after):
-                return through, isinstance(before, records.Record)
+                cut = before if isinstance(before, records.Record) else None
+                return Comparison(through, cut, has_more=True)
             if not before.is_continued:
                 through = before.number + 1
-    return through, False
+        return Comparison(through, None, has_more=next(current, None) is not None)
+    except records.UnreadableInput:
+        return Comparison(through, None, has_more=True)
+
+
+def _readable(results: Iterator[records.ReadResult]) -> Iterator[records.ReadResult]:
+    with suppress(records.UnreadableInput):
+        yield from results
 
 
 def _essence(record: records.ReadResult) -> tuple[object, ...]:

@@ -2,15 +2,18 @@
 
 import asyncio
 import os
+import signal
 import stat
 from collections.abc import Mapping
 from pathlib import Path
-from typing import BinaryIO
+from typing import BinaryIO, Final
 
 from molecule.connector_base.file.directories import sync_folder
 from molecule.connector_base.file.watch.folder_scanner import FileChanged, FileVersion
 from molecule.connector_base.support.node_files import NODE
 from molecule.model.errors import NotFound
+
+_NETWORK_FILE_SYSTEMS: Final = frozenset({"nfs", "nfs4", "cifs", "smb3"})
 
 
 class LocalFolder:
@@ -38,6 +41,10 @@ class LocalFolder:
     async def open(self, name: str) -> BinaryIO:
         """Open the file itself, without making a copy."""
         return await asyncio.to_thread(_open, self._root / name)
+
+    async def has_writer(self, name: str) -> bool:
+        """Return True if a program on this machine is known to have the file open for writing."""
+        return await asyncio.to_thread(_has_writer, self._root / name)
 
     async def write(self, name: str, content: bytes) -> None:
         """Write a file under a temporary name, then rename it."""
@@ -79,6 +86,34 @@ def _open(path: Path) -> BinaryIO:
     # redirect it with a symbolic link since then, or to block this thread with a pipe.
     flags = os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK
     return os.fdopen(os.open(NODE.checked(path), flags), "rb")
+
+
+def _has_writer(path: Path) -> bool:
+    """Try to take a read lease, which Linux refuses while the file is open for writing."""
+    import fcntl
+
+    try:
+        with _open(path) as file:
+            # A writer that arrives during the lease causes a signal, and the default one is fatal.
+            fcntl.fcntl(file, fcntl.F_SETSIG, signal.SIGURG)
+            fcntl.fcntl(file, fcntl.F_SETLEASE, fcntl.F_RDLCK)
+            fcntl.fcntl(file, fcntl.F_SETLEASE, fcntl.F_UNLCK)
+    except BlockingIOError:
+        # A network file system also refuses a lease that its server has not granted.
+        return not _is_on_network(path.parent)
+    except OSError:
+        pass  # Only the file's owner, or a process with `CAP_LEASE`, may ask.
+    return False
+
+
+def _is_on_network(folder: Path) -> bool:
+    number = folder.stat().st_dev
+    device = f"{os.major(number)}:{os.minor(number)}"
+    mounts = Path("/proc/self/mountinfo").read_text(errors="replace").splitlines()
+    return any(
+        line.split()[2] == device and line.partition(" - ")[2].split()[0] in _NETWORK_FILE_SYSTEMS
+        for line in mounts
+    )
 
 
 def _delete(path: Path) -> None:

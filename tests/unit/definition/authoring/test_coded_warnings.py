@@ -67,7 +67,7 @@ def refusals(trigger, steps, fix, called=()):
     ("trigger", "steps", "codes", "fix"),
     [
         (HOURLY, [READ, PAY], {"missing_once_per"}, ONCE_PER),
-        (WATCH, [PAY], {"missing_once_per", "grown_file"}, ONCE_PER),
+        (WATCH, [PAY], {"missing_once_per"}, ONCE_PER),
         (WATCH, [BOOK], {"missing_once_per"}, EFFECT_KEY),
         (HOURLY, [CURSOR, INSERT], {"missing_once_per"}, EFFECT_KEY),
         (HOURLY, [CURSOR, APPEND], {"missing_once_per"}, "mode: merge, key: [id]"),

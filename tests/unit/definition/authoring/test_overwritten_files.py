@@ -29,9 +29,9 @@ WATCH = """trigger:
 def is_warned_about(steps: str, trigger: str = "trigger: {type: manual}\n") -> bool:
     text = f"molecule: 2\nprocess: p\nowner: me\n{trigger}steps:\n{steps}"
     found = lint({**FILES, "processes/p.yaml": text.encode()}, REGISTRY, Limits())
-    assert found.faults == ()
-    assert all("the same file" in one.what for one in found.warnings)
-    return bool(found.warnings)
+    assert all("the same file" in one.what for one in (*found.faults, *found.warnings))
+    assert bool(found.faults) == any("only the last" in one.what for one in found.faults)
+    return bool(found.faults or found.warnings)
 
 
 @pytest.mark.parametrize("path", ["out.csv", "${$trigger.date}/${$environment.values.desk}.csv"])
@@ -119,6 +119,5 @@ def test_an_execution_per_file_needs_a_path_per_file(pattern: str, path: str, co
     steps = "- {id: c, type: combine, format: csv}\n" + WRITE.replace("'%s'", path)
     text = f"molecule: 2\nprocess: p\nowner: me\n{watch}steps:\n{steps}"
     found = lint({**FILES, "processes/p.yaml": text.encode()}, REGISTRY, Limits())
-    assert not found.faults
+    assert ["on_same_path: overwrite" in one.hint for one in found.faults] == [True] * count
     assert not any("the same file" in one.what for one in found.warnings)
-    assert sum("only the last is kept" in one.what for one in found.suggestions) == count

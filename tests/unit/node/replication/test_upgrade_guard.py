@@ -86,7 +86,7 @@ def test_another_refusal_stays_what_it_is() -> None:
 def declared_fields(monkeypatch: pytest.MonkeyPatch) -> None:
     fields = [
         ("sort", "keep_order"),
-        ("*.watch", "if_grown"),
+        ("*.watch", "if_same_name"),
         ("soap", "wss_timestamp"),
         ("environments", "key_tables"),
     ]
@@ -102,7 +102,11 @@ def declared_fields(monkeypatch: pytest.MonkeyPatch) -> None:
             "steps:\n- id: t\n  type: try\n  body:\n  - {id: s, type: sort, keep_order: true}",
             "keep_order in processes/a.yaml:5",
         ),
-        ("processes/a.yaml", "trigger: {type: sftp.watch, if_grown: new_records}", "if_grown in"),
+        (
+            "processes/a.yaml",
+            "trigger: {type: sftp.watch, if_same_name: newest}",
+            "if_same_name in",
+        ),
         ("connections/a.yaml", "connector: soap\noptions: {wss_timestamp: 5m}", "wss_timestamp in"),
         ("environments/a.yaml", "key_tables: [marks]", "key_tables in"),
     ],

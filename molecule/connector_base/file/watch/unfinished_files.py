@@ -1,0 +1,75 @@
+"""Recognize a file that its writer has not finished, although it has stopped changing."""
+
+import asyncio
+import errno
+import zlib
+from collections.abc import Iterable
+from contextlib import suppress
+from typing import Final, Protocol, runtime_checkable
+
+from molecule.connector_base.file.connector import FileLocked
+from molecule.connector_base.file.watch.folder_scanner import FolderScanner, OpenFile, StableFile
+from molecule.formats import records
+from molecule.formats.reading import read
+
+PATIENCE_MS: Final = 30_000
+"""How much longer than `stable_for` a file must be unchanged if it seems to be cut off."""
+_BLOCK_BYTES: Final = 512
+"""The buffers of programs and of SFTP clients are multiples of this size."""
+_LINE_FORMATS: Final = frozenset({"csv", "json_lines", "fixed_width", "hl7"})
+_MAY_BE_EMPTY: Final = frozenset({"text", "bytes"})
+_COLUMNS_MAX: Final = 4
+
+
+@runtime_checkable
+class ShowsWriters(Protocol):
+    """A `WatchedFolder` that can see which files are open, although it can still read them."""
+
+    async def has_writer(self, name: str) -> bool:
+        """Return True if a program is known to have the file open for writing."""
+        ...
+
+
+async def has_writer(scanner: FolderScanner, file: StableFile, now_ms: int) -> bool:
+    """Return whether a file is still open. Raises `FileLocked` once that has lasted for long."""
+    folder = scanner.folder
+    if not (isinstance(folder, ShowsWriters) and await folder.has_writer(file.name)):
+        return False
+    if now_ms - scanner.seen[file.name][1] > scanner.stable_ms + PATIENCE_MS:
+        raise FileLocked(errno.EBUSY, "another program still has it open for writing")
+    return True
+
+
+async def seems_cut_off(content: OpenFile, options: records.ReadOptions, *, grew: bool) -> bool:
+    """Return whether a file is empty, or ends within a line where a writer may have paused.
+
+    Many complete files lack the last line end, so that alone is no reason to wait.
+    """
+    if not content.size:
+        return options.format not in _MAY_BE_EMPTY
+    has_lines = (
+        options.format in _LINE_FORMATS
+        and options.compression == "none"
+        and options.charset not in records.TRANSCODED_CHARSETS
+    )
+    if not has_lines or (content.size % _BLOCK_BYTES and not grew):
+        return False
+    return await asyncio.to_thread(content.last_byte) not in b"\r\n"
+
+
+def column_checksums(columns: Iterable[str]) -> list[int]:
+    """Return the checksums by which `lacks_header` recognizes a header."""
+    return [_checksum(name) for name in list(columns)[:_COLUMNS_MAX]]
+
+
+def lacks_header(content: OpenFile, options: records.ReadOptions, earlier: list[int]) -> bool:
+    """Return whether a file has none of the first columns of an earlier one. Blocks."""
+    with suppress(records.UnreadableInput):
+        next(read(content.chunks(), options), None)
+        columns = options.report.columns
+        return bool(columns) and set(earlier).isdisjoint(map(_checksum, columns))
+    return False
+
+
+def _checksum(name: str) -> int:
+    return zlib.crc32(name.casefold().encode(errors="surrogatepass"))
