@@ -15,14 +15,13 @@ from molecule.definition import package
 from molecule.definition.analysis import step_roles
 from molecule.definition.analysis.record_safety import own_source, turns
 from molecule.definition.authoring import hardcoded_secrets
-from molecule.definition.authoring.likely_mistakes import KnownFields, MistakeChecker
 from molecule.definition.mistakes import lint_warnings
 from molecule.definition.process import accepted_warnings, fast_failover
 from molecule.definition.process.checks.volatile_checks import VOLATILE
 from molecule.definition.process.model import ProcessDefinition
 from molecule.definition.resources import key_tables
 from molecule.definition.resources.build_results import ParsedRepository
-from molecule.definition.shapes import inferred
+from molecule.definition.shapes import inferred, reporting
 from molecule.definition.syntax import ignored_files
 from molecule.definition.syntax.findings import Advisory, Findings, OptionalAdvisory
 from molecule.definition.syntax.safe_yaml import YamlNode, all_nodes, load
@@ -31,6 +30,9 @@ from molecule.model.errors import Finding
 from molecule.model.types.shapes import UNKNOWN
 
 _SCANNED_FOLDERS: Final = ("processes", "connections", "environments")
+
+type _KnownFields = frozenset[str] | None
+"""The names of a document's fields, or None if they are unknown."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -88,20 +90,18 @@ def lint_parsed(
             warnings += findings.warnings_in_order()
     warnings += ignored_files.warnings(files)
     for definition in read.definitions.values():
-        findings = Findings(definition.file, limit=limits.findings_max)
-        reported = {
-            warning.where
-            for warning in (read.warnings if definition.schemas else ())
-            if warning.file == definition.file
-        }
-        checker = MistakeChecker(
-            definition, roots[definition.file], findings, read.tables, reported
-        )
-        checker.check(input_fields.get(definition.name))
-        if fields := input_fields.get(definition.name):
-            start = inferred.record(dict.fromkeys(fields, UNKNOWN))
-            warnings += lint_warnings.find(definition, roots[definition.file], start)
-        warnings += [*findings.warnings_in_order(), *read.by_file[definition.file].warnings]
+        file, fields = definition.file, input_fields.get(definition.name)
+        root, start = roots[file], None
+        if "owner" not in root.items:
+            what = "the process has no owner to contact when it fails"
+            warnings.append(Finding(file, root.line, root.column, "", what, "add `owner: NAME`"))
+        if fields:
+            start = inferred.record(dict.fromkeys(sorted(fields), UNKNOWN))
+            warnings += lint_warnings.find(definition, root, start)
+        if not definition.declares_shapes():
+            content, tables = files[file], read.tables
+            warnings += reporting.absent_field_warnings(definition, root, content, tables, start)
+        warnings += read.by_file[file].warnings
     warnings = [
         each
         for each in warnings
@@ -228,9 +228,9 @@ def _load_root(files: Mapping[str, bytes], path: str, limits: Limits) -> YamlNod
     return root if root is not None and root.kind == "map" else None
 
 
-def _input_fields_by_process(roots: Mapping[str, YamlNode]) -> dict[str, KnownFields]:
+def _input_fields_by_process(roots: Mapping[str, YamlNode]) -> dict[str, _KnownFields]:
     """Return the input document fields of each process, as inferred from its test cases."""
-    by_process: dict[str, KnownFields] = {}
+    by_process: dict[str, _KnownFields] = {}
     for path, root in roots.items():
         process, cases = root.items.get("process"), root.items.get("cases")
         if not path.startswith("tests/") or process is None or cases is None:
@@ -246,7 +246,7 @@ def _input_fields_by_process(roots: Mapping[str, YamlNode]) -> dict[str, KnownFi
     return by_process
 
 
-def _fields(documents: Iterable[YamlNode]) -> KnownFields:
+def _fields(documents: Iterable[YamlNode]) -> _KnownFields:
     names: set[str] = set()
     for document in documents:
         if document.kind != "map":

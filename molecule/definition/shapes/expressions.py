@@ -138,6 +138,8 @@ class _Inference:
         ]:
             hint = f"put the field name in backticks: `{quoted[0]}`"
             self._tested.update(quoted[0].split("-"))
+        elif self._source.strip() == name and not hint.startswith("did"):
+            hint = f'for a string, write "{name}" inside YAML\'s quotes; {hint}'.removesuffix("; ")
         report(what, hint, Excerpt(self._source, term.position, name), is_certain=not may_be_meant)
 
     def _inside(self, owner: Term, term: Term, context: Shape) -> Shape:

@@ -11,6 +11,7 @@ from molecule.definition.shapes.problems import Excerpt, Problem
 from molecule.definition.syntax.findings import Advisory, Refusal
 from molecule.definition.syntax.safe_yaml import YamlNode, all_nodes
 from molecule.model.errors import Finding
+from molecule.model.types.shapes import Shape
 
 
 def shape_warnings(
@@ -18,6 +19,31 @@ def shape_warnings(
 ) -> list[Finding]:
     """Return the refusals and the advice for a process, given its file as YAML and as bytes."""
     problems = flow.follow(definition, tables).problems
+    return _findings(definition.file, root, content, problems, Refusal)
+
+
+def absent_field_warnings(
+    definition: ProcessDefinition,
+    root: YamlNode,
+    content: bytes,
+    tables: Mapping[str, Table],
+    start: Shape | None,
+) -> list[Finding]:
+    """Return lint's warnings for a process without schemas, whose test cases have shape `start`."""
+    problems = [one for one in flow.follow(definition, tables, start).problems if _is_likely(one)]
+    return _findings(definition.file, root, content, problems, Finding)
+
+
+def _is_likely(problem: Problem) -> bool:
+    """Return False for a field within a calculation, which the test cases may only leave out."""
+    if (excerpt := problem.excerpt) is None or not problem.is_certain:
+        return False
+    return excerpt.source.strip() == excerpt.text or problem.hint.startswith(("did you", "put "))
+
+
+def _findings(
+    file: str, root: YamlNode, content: bytes, problems: list[Problem], if_certain: type[Finding]
+) -> list[Finding]:
     if not problems:
         return []
     nodes = {(node.line, node.column): (where, node) for where, node in all_nodes(root)}
@@ -25,8 +51,8 @@ def shape_warnings(
     for problem in problems:
         where, node = nodes.get((problem.place.line, problem.place.column), ("", root))
         where, position = _locate(problem, where, node, lines)
-        kind = Refusal if problem.is_certain else Advisory
-        warnings.append(kind(definition.file, *position, where, problem.what, problem.hint))
+        kind = if_certain if problem.is_certain else Advisory
+        warnings.append(kind(file, *position, where, problem.what, problem.hint))
     return sorted(dict.fromkeys(warnings), key=lambda warning: (warning.line, warning.column))
 
 

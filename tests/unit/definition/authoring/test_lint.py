@@ -34,28 +34,28 @@ def test_a_name_that_no_document_has_is_doubted_where_fields_are_known() -> None
 - {id: b, type: map, merge: true, to: {double: totl, all: lines}}
 - {id: c, type: log, message: "${double} ${amount}"}
 """
-    result = (
-        "no test case or earlier step provides the field %s, so this expression returns nothing"
-    )
     assert lint_warnings(steps) == [
-        f"6:48 {result % 'totl'} (did you mean total?)",
-        f"7:31 {result % 'amount'} (available: all, double, lines, total)",
+        "6:48 the input has no field totl (did you mean total?)",
+        (
+            '7:44 the input has no field amount (for a string, write "amount" inside YAML\'s '
+            "quotes; available: total, lines, double, all)"
+        ),
     ]
 
 
 def test_a_name_inside_of_a_new_object_is_doubted_too() -> None:
     (result,) = lint_warnings("- {id: a, type: map, to: {all: amount, bill: {total: amuont}}}")
-    assert "5:54 no test case or earlier step provides the field amuont" in result
+    assert "5:54 the input has no field amuont" in result
 
 
 def test_an_unquoted_string_gets_a_hint_to_quote_it() -> None:
     (result,) = lint_warnings("- {id: a, type: map, to: {state: accepted}}")
-    assert "(to use a literal string, write '\"accepted\"'; available: amount, order-id)" in result
+    assert 'write "accepted" inside YAML\'s quotes; available: amount, order-id)' in result
 
 
 def test_no_field_warning_is_given_when_the_fields_are_unknown() -> None:
     steps = """\
-- {id: a, type: map, to: "$"}
+- {id: a, type: map, to: $parse(amount)}
 - {id: b, type: log, message: "${whatever}"}
 """
     assert lint_warnings(steps) == []
@@ -68,7 +68,7 @@ def test_no_field_warning_is_given_when_the_fields_are_unknown() -> None:
 def test_expressions_over_an_answer_are_not_taken_for_ones_over_the_document() -> None:
     get = "{id: a, type: http.paginate, connection: desk, items: orders, path: '/${amont}'}"
     (result,) = lint_warnings(f"- {get}")
-    assert "no test case or earlier step provides the field amont" in result
+    assert "the input has no field amont" in result
 
 
 @pytest.mark.parametrize("match", ["type: lookup", "type: join, on: made_by"])
@@ -91,11 +91,10 @@ def test_fields_of_all_paths_are_known_behind_them_and_rows_where_they_match(mat
     assert [one.where for one in found.warnings] == ["steps[1].set.year"]
 
 
-def test_a_join_with_others_may_read_any_field() -> None:
-    assert (
-        lint_warnings("- {id: a, type: join, others: amount > 1, by: amount, set: {b: whatever}}")
-        == []
-    )
+def test_a_join_with_others_reads_the_fields_of_its_input() -> None:
+    step = "- {id: a, type: join, others: amount > 1, by: amount, set: {b: %s}}"
+    assert lint_warnings(step % "amount") == []
+    assert len(lint_warnings(step % "whatever")) == 1
 
 
 def test_fields_set_in_a_parallel_path_are_unavailable_after_it() -> None:
@@ -108,11 +107,11 @@ def test_fields_set_in_a_parallel_path_are_unavailable_after_it() -> None:
 - {id: end, type: map, to: {all: price, same: amount}}
 """
     (result,) = lint_warnings(steps)
-    assert "provides the field price, so this expression returns nothing" in result
+    assert "has no field price" in result
 
 
 def test_a_minus_in_the_name_of_a_field_is_a_subtraction() -> None:
-    what = "order-id is parsed as a subtraction, but the document has a field with that name"
+    what = "the input has no field order"
     assert lint_warnings(
         "- {id: a, type: map, to: {id: order-id, same: '`order-id`', no: '\"order-id\"'}}"
     ) == [f"5:31 {what} (put the field name in backticks: `order-id`)"]
@@ -260,7 +259,7 @@ def test_the_field_of_a_decision_is_known_behind_it() -> None:
 - {id: a, type: map, to: {all: decision, none: decide}}
 """
     (result,) = lint_warnings(steps)
-    assert "provides the field decide" in result
+    assert "has no field decide" in result
 
 
 def test_a_query_into_a_field_wants_to_know_whether_that_is_a_list() -> None:
