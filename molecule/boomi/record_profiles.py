@@ -74,7 +74,7 @@ def _fixed(profile: Profile, for_writing: bool) -> Profile | None:  # noqa: FBT0
             columns.append({"name": f"unused_{end}", "width": item["at"] - end})
         columns.append({name: item[name] for name in ("name", "width", "align") if name in item})
         end = item["at"] + item["width"]
-    settings = {"line_end": "crlf"} if for_writing else {"trimmed": True}
+    settings = {"line_end": "crlf", "widths": "characters"} if for_writing else {"trimmed": True}
     return Profile(profile.name, "fixed_width", layout={"columns": columns, **settings})
 
 

@@ -265,7 +265,17 @@ def format_fixed_width(rows: list[Any], layout: FixedLayout, charset: str = "utf
         byte_charset = _byte_charset(layout, charset)
     except UnreadableInput as error:
         raise data_error(str(error), field="charset") from None
-    return "".join(_format_line(row, layout, byte_charset) + layout.line_end for row in rows)
+    text = "".join(_format_line(row, layout, byte_charset) + layout.line_end for row in rows)
+    if layout.counts_bytes is None and charset in VARIABLE_WIDTH_CHARSETS and not text.isascii():
+        for character in text:
+            if len(character.encode(charset, "replace")) > 1:
+                raise data_error(
+                    f"{character!r} has several bytes in {charset}, which moves the columns for a "
+                    "reader that counts bytes; set layout.widths to `bytes` or `characters`, or "
+                    "use a single-byte `charset`",
+                    field="layout",
+                )
+    return text
 
 
 def _format_line(row: Any, layout: FixedLayout, byte_charset: str) -> str:

@@ -72,7 +72,8 @@ class FixedLayout:
     trimmed: bool = False
     """If True, lines may lack trailing spaces when read and are written without them."""
     line_end: str = "\n"
-    counts_bytes: bool = False
+    counts_bytes: bool | None = None
+    """Whether widths count bytes instead of characters, or None if the layout does not say."""
 
     @property
     def code_width(self) -> int:
@@ -203,7 +204,7 @@ def _fixed(settings: SettingsReader) -> FixedLayout:
     pads = (column.pad for columns in records.values() for column in columns)
     if counts_bytes and not "".join((*records, *pads)).isascii():
         raise settings.error("widths", "`bytes` requires record codes and padding in ASCII")
-    return FixedLayout(records, trimmed, line_end, counts_bytes)
+    return FixedLayout(records, trimmed, line_end, counts_bytes if settings.has("widths") else None)
 
 
 def _columns(settings: SettingsReader, name: str) -> tuple[Column, ...]:

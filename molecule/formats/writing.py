@@ -81,6 +81,13 @@ class Table:
         return map(Rows.values, self.batches())
 
 
+def format_of(value: object) -> str:
+    """Return the format in which a value is written if its step names none."""
+    if isinstance(value, bytes | Stored):
+        return "bytes"
+    return "text" if isinstance(value, str) else "json"
+
+
 def write(
     value: Any,
     format_: str,

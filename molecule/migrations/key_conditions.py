@@ -47,6 +47,7 @@ _SPELLING: Final = ("&", "$string", "$serialize")
 def may_have_any(package: bytes) -> bool:
     """Return False if a package certainly has no such key, without parsing it."""
     operations = "|".join((_CONDITION, *map(re.escape, _SPELLING))).encode()
+    operations += rb"|data\.hash"
     has_header = _HEADER.encode() in package.lower()
     if re.search(_RETURNS.encode(), package, re.IGNORECASE):
         return True
@@ -105,6 +106,18 @@ def _uses_whole_document(step: YamlNode) -> bool:
         r"http\.request|.+\.(insert|upsert|replace|write|put|publish|create|update)", type_
     )
     return bool(is_send) and not is_read and step.items.keys().isdisjoint(_NAMING_FIELDS)
+
+
+def xml_hashes(process: YamlNode) -> Iterator[str]:
+    """Yield each step that may have hashed a string of XML for a key, with its own declaration."""
+    source, steps = str(process.plain()), list(steps_in(process))
+    for index, step in enumerate(steps):
+        if text(step, "type") != "data.hash" or text(step, "xml_declaration") == "correct":
+            continue
+        reads_body = "from" not in step.items and re.search(r"'http\.|'format': 'text'", source)
+        later = str([one.plain() for one in steps[index + 1 :]]).encode()
+        if (reads_body or "xml" in source.lower()) and _MAY_HAVE_KEY.search(later):
+            yield f"step {text(step, 'id')}"
 
 
 def _upstream(part: YamlNode, earlier: Sequence[YamlNode]) -> list[YamlNode]:

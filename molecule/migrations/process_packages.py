@@ -45,6 +45,9 @@ _NEW_COLUMNS: Final = (
     "now adds its returned columns, unless it has `output: keep`, to documents that a later step "
     "sends or compares whole"
 )
+_NEW_HASH: Final = (
+    "now gives another hash for a string of XML that declares an encoding other than UTF-8"
+)
 _CHECK_KEYS: Final = (
     "so a record could be sent again. Check those records, add the line "
     f"`{key_conditions.CHECKED}` to the file, and apply it"
@@ -166,6 +169,7 @@ def _unkept_keys(files: Mapping[str, str]) -> Iterator[str]:
             yield from (
                 f"{one} of {path} {_NEW_COLUMNS}" for one in key_conditions.joined_columns(root)
             )
+            yield from (f"{one} of {path} {_NEW_HASH}" for one in key_conditions.xml_hashes(root))
 
 
 def notes(package: bytes) -> list[str]:

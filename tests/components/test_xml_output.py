@@ -3,20 +3,17 @@
 import base64
 import gzip
 import hashlib
-from dataclasses import replace
 
 import pytest
 from lxml import etree
 
 from molecule.connectors.mail import mime
-from molecule.expression.names import Names
 from molecule.formats.http.body_encoding import BodyEncoder
 from molecule.formats.text_encoding import transcode
 from molecule.formats.writing import write
 from molecule.model.errors import StepError
 from tests.components.builders import a_context, a_document, a_step
 from tests.fakes.loads import Load
-from tests.unit.definition.authoring.test_combined_files import warnings
 
 WRITE = "type: file.write, connection: f, path: a.xml"
 POST = "type: http.request, connection: h, method: POST, path: /"
@@ -83,65 +80,88 @@ def test_xslt_output_is_not_quoted_by_default():
 
 
 @pytest.mark.parametrize(
-    ("method", "name", "setting", "is_quoted", "warns"),
+    ("method", "name", "setting", "content"),
     [
-        ("text", "a.csv", "", False, False),
-        ("html", "a.html", "", False, False),
-        ("xml", "a.txt", "", False, False),
-        ("xml", "a.dat", "", True, True),
-        ("text", "a.dat", "format: text", False, False),
-        ("text", "a.txt", "format: json", True, False),
+        ("text", "a.csv", "", "1"),
+        ("html", "a.html", "", "<b>1</b>"),
+        ("text", "a.dat", "", "1"),
+        ("text", "a.txt", "format: json", '"1"'),
     ],
 )
-async def test_xslt_output_is_text_in_a_text_file_and_otherwise_warns(
-    tmp_path, method, name, setting, *, is_quoted, warns
-):
+async def test_xslt_output_is_text_in_any_file(tmp_path, method, name, setting, content):
     first = f"{{id: t, {transform('a', method=method)}}}, {{id: l, type: log, message: done}}"
     last = "{id: w, type: file.write, connection: f, path: %s, %s}"
     disk = {"f": ("file", f"{{root: {tmp_path}}}")}
     load = Load(f"steps: [{first}, {last % (name, setting)}]", disk, "<a>1</a>")
     assert (await load.outcome()).state == "COMPLETED"
-    assert (tmp_path / name).read_text().startswith('"') is is_quoted
-    assert ("quoted JSON string" in load.warnings) is warns
-    assert ("quoted" in warnings(f"{first}, {last % (name, setting)}")) is is_quoted
+    assert (tmp_path / name).read_text().strip() == content
 
 
-@pytest.mark.parametrize(("setting", "count"), [("", 1), ("format: json", 0), ("format: text", 0)])
-def test_a_broker_warns_of_quotes_that_nobody_chose(setting, count):
-    result, lines = output(transform("a"), a_document("<a>1</a>")), []
-    context = replace(a_context(), names=Names(warn=lines.append))
-    step = a_step(f"{{type: mqtt.publish, connection: m, topic: t, {setting}}}").component
-    assert step.prepare(result, context).body["content"].startswith(b'"') is ("text" not in setting)
-    assert len(lines) == count
+@pytest.mark.parametrize(
+    "step",
+    [
+        "file.write, path: a",
+        "sftp.write, path: a",
+        "object.put, path: a",
+        "amqp.publish, routing_key: q",
+        "amqp1.publish, queue: q",
+        "kafka.publish, topic: t",
+        "mqtt.publish, topic: t",
+        "nats.publish, subject: s",
+        "redis.publish, channel: s",
+    ],
+)
+def test_a_string_is_text_and_bytes_are_unchanged_unless_a_format_is_named(step):
+    def content(value, setting=""):
+        return request(f"type: {step}, connection: c, {setting}", a_document(value))["content"]
+
+    assert (content("ü"), content(b"\xff"), content(["a"])) == ("ü".encode(), b"\xff", b'["a"]')
+    assert content({"a": "Ann"}, "content: 'Dear ${a}'") == b"Dear Ann"
+    assert content("a", "format: json") == b'"a"'
 
 
-@pytest.mark.parametrize("setting", ["warn", "correct", "keep"])
-def test_a_hash_or_signature_covers_the_written_xml_or_warns(setting):
-    text = '<?xml version="1.0" encoding="ISO-8859-1"?><a>Müller</a>'
-    document, context = a_document(text), a_context()
-    written = request(WRITE, document)["content"]
-    covered = written if setting == "correct" else text.encode()
-    field = "" if setting == "warn" else f"xml_declaration: {setting}"
-    digest = output(f"type: data.hash, as: sha256, {field}", document, context).value
-    assert digest == hashlib.sha256(covered).hexdigest()
-    assert bool(context.lines) is (setting == "warn")
-    for sign in ("data.sign, as: ed25519", "pgp.sign"):
-        body = request(f"type: {sign}, connection: k, {field}", document)
-        assert (body["content"], "warning" in body) == (covered, setting == "warn")
+@pytest.mark.parametrize(
+    ("value", "media_type"),
+    [
+        ("a", "text/plain; charset=utf-8"),
+        (b"a", "application/octet-stream"),
+        (1, "application/json"),
+    ],
+)
+def test_a_message_has_the_content_type_of_its_value(value, media_type):
+    body = request("type: mqtt.publish, connection: m, topic: t", a_document(value))
+    assert body["content_type"] == media_type
 
 
-def test_lint_reports_quoting_and_uneven_lines():
-    def lint(first, format_="text"):
-        return warnings(f"{{id: t, {first}}}, {{id: w, {WRITE}.out, format: {format_}}}")
+@pytest.mark.parametrize(
+    ("text", "header", "media_type", "content"),
+    [
+        ("a", "", "text/plain; charset=utf-8", b"a"),
+        ("a", "application/json", "application/json", b'"a"'),
+        ("7", "application/json", "application/json", b'"7"'),
+        ('{"a": 1}', "", "application/json", b'{"a": 1}'),
+        ('{"a": 1}', "application/json", "application/json", b'{"a": 1}'),
+        ("<?xml version='1.0'?><a/>", "", "application/xml", b"<?xml version='1.0'?><a/>"),
+    ],
+)
+def test_a_request_sends_a_string_as_text(text, header, media_type, content):
+    headers = f"headers: {{Content-Type: {header}}}" if header else ""
+    body = request(f"{POST}, {headers}", a_document(text))
+    assert (body["headers"]["Content-Type"], body["content"]) == (media_type, content)
 
-    assert "quoted" in lint(transform("a"), "json")
-    assert "quoted" not in lint(transform("a"))
-    post = "{id: t, %s}, {id: p, %s}"
-    assert "quoted" in warnings(post % (transform("a", method="text"), POST))
-    assert "quoted" not in warnings(post % (transform("a"), POST))
-    fixed = "fixed_width, layout: {columns: [{name: a, width: 1}]%s}"
-    assert "in bytes" in lint(transform("a"), fixed % "")
-    assert "in bytes" not in lint(transform("a"), fixed % ", widths: bytes")
+
+def test_a_hash_or_signature_covers_the_bytes_that_are_written_or_sent():
+    document = a_document('<?xml version="1.0" encoding="ISO-8859-1"?><a>Müller</a>')
+    written, context = request(WRITE, document)["content"], a_context()
+    assert etree.fromstring(written).text == "Müller"
+    assert (
+        output("type: data.hash, as: sha256", document).value == hashlib.sha256(written).hexdigest()
+    )
+    for step in ("data.sign, as: ed25519", "pgp.sign", "mqtt.publish, topic: t"):
+        assert request(f"type: {step}, connection: k", document)["content"] == written
+    assert request(POST, document)["content"] == written
+    output("type: respond, headers: {Content-Type: text/xml}", document, context)
+    assert context.answers[0].body == written
 
 
 def test_an_empty_response_is_an_empty_file_but_a_missing_field_is_not():

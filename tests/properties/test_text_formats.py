@@ -96,7 +96,12 @@ def test_a_damaged_csv_row_loses_no_other(cells, data):
     st.booleans(),
 )
 def test_fixed_width_is_read_back(rows, charset, trimmed):
-    assert round_trip(rows, "fixed_width", FIXED | {"trimmed": trimmed}, charset) == rows
+    assert (
+        round_trip(
+            rows, "fixed_width", FIXED | {"trimmed": trimmed, "widths": "characters"}, charset
+        )
+        == rows
+    )
 
 
 @given(NOISE, st.integers(1, 9))

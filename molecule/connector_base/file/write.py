@@ -2,7 +2,7 @@
 
 import hashlib
 from collections.abc import Mapping
-from typing import Any, Final
+from typing import Final
 
 from molecule.component.batches.binary_fields import content_with_types
 from molecule.component.capabilities import CoreCapabilities
@@ -23,8 +23,6 @@ from molecule.formats import writing
 from molecule.formats.layouts import read_layout
 from molecule.formats.records import CHARSETS, FORMATS
 from molecule.formats.schema_field import SCHEMA, record_shape, schema_of
-from molecule.formats.xml import declared_text
-from molecule.formats.xml.declarations import is_markup
 from molecule.model.document import Document, Stored
 from molecule.model.effect import Effect, WriteKind
 from molecule.model.errors import InvalidConfig
@@ -40,8 +38,8 @@ FIELDS: Final[Mapping[str, Field]] = {
     "path": Field.template("Path of the file, relative to the connection root."),
     "content": Field.template("Content to write instead of the document.", required=False),
     "format": Field.choice(
-        "Format of the file. `auto` writes bytes unchanged, a string as text, null as an empty "
-        "file, and the rest as JSON.",
+        "Format of the file. If omitted, a string is written as text and bytes are unchanged. "
+        "`auto` does the same, and writes null as an empty file.",
         (*FORMATS, "auto"),
         default="json",
     ),
@@ -70,11 +68,13 @@ class BaseWrite(CoreCapabilities):
         self._path = config.template("path")
         self._content = config.optional_template("content")
         self._format = config.text("format")
-        self._has_default_format = config.is_omitted("format")
         self._charset = config.text("charset")
         layout_format = "text" if self._format == "auto" else self._format
         self._schema = schema_of(config)
         self._layout = read_layout(layout_format, config.anything("layout"), self._schema)
+        self._follows_value = self._format == "auto" or (
+            config.is_omitted("format") and self._schema is None
+        )
         self.fails_alone = self._schema is not None
         if self._schema is not None:
             self.input_shape = record_shape(layout_format, config.anything("layout"), self._schema)
@@ -96,18 +96,18 @@ class BaseWrite(CoreCapabilities):
         """Build the request from the file's path and its serialized content."""
         name = self.paths.normalize(self._path.text(document, context.names))
         check_name(name)
-        takes_bytes = self._format in ("auto", "bytes")
+        takes_bytes = self._follows_value or self._format == "bytes"
         value, types = content_with_types(
             self._content, document, context.names, takes_bytes=takes_bytes
         )
         if value is None and self._format == "auto":
             value = b""
         content: bytes | Stored = value
-        format_ = _format_of(value) if self._format == "auto" else self._format
+        format_ = writing.format_of(value) if self._follows_value else self._format
         body = {"path": name}
-        if format_ == "json" and self._is_text_file(name, value, document, context):
-            format_, body["media_type"] = "text", declared_text.file_type(name)
-        elif format_ in ("bytes", "text") and value is None and document.value is None:
+        if format_ != self._format:
+            body["format"] = format_
+        if format_ in ("bytes", "text") and value is None and document.value is None:
             value, format_ = b"", "bytes"  # An empty response becomes a null document.
         if not isinstance(value, Stored) or format_ != "bytes":
             content = writing.write(
@@ -120,31 +120,12 @@ class BaseWrite(CoreCapabilities):
             )
         return Request(f"write {name}", {**body, "content": content})
 
-    def _is_text_file(
-        self, name: str, value: Any, document: Document, context: StepContext
-    ) -> bool:
-        """Return whether a value must be written as text, which JSON would put in quotes."""
-        if is_markup(value) and name.lower().endswith(".xml"):
-            return True
-        if not self._has_default_format or not declared_text.is_declared(value, document):
-            return False
-        if declared_text.file_type(name):
-            return True
-        declared_text.warn_of_quotes(document, context.names)
-        return False
-
     def file_output(self, request: Request) -> FileOutput:
         """Return the file that the request writes."""
         content = request.body["content"]
         if isinstance(content, Stored):
             content = " ".join(part.digest for part in content.parts).encode()
         return FileOutput(self.paths.comparable(request.body["path"]), content)
-
-
-def _format_of(value: object) -> str:
-    if isinstance(value, bytes | Stored):
-        return "bytes"
-    return "text" if isinstance(value, str) else "json"
 
 
 def temporary_name(key: str, name: str) -> str:

@@ -17,10 +17,10 @@ from molecule.component.spec import Field
 from molecule.connector_base.support import tls
 from molecule.connector_base.support.body_writer import BodyWriter
 from molecule.expression.names import Names
+from molecule.formats import writing
 from molecule.formats.binary.layout import BINARY_FORMATS
 from molecule.formats.records import CHARSETS, FORMATS, MEDIA_TYPES
 from molecule.formats.schema_field import SCHEMA, schema_of
-from molecule.formats.xml import declared_text
 from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig
 from molecule.model.types.field_types import FieldTypes
@@ -42,7 +42,11 @@ def pool(default: int) -> Field:
 
 CONTENT: Final = {
     "content": Field.template("Message body to send instead of the document.", required=False),
-    "format": Field.choice("Format of the message body.", FORMATS, default="json"),
+    "format": Field.choice(
+        "Format of the message body. If omitted, a string is sent as text and bytes are unchanged.",
+        FORMATS,
+        default="json",
+    ),
     "charset": Field.choice(
         "Character encoding of the body. Ignored for JSON.", CHARSETS, default="utf-8"
     ),
@@ -149,7 +153,8 @@ class Content:
 
     def __init__(self, config: Config, *, may_use_registry: bool = False) -> None:
         self._content = config.optional_template("content")
-        self._has_default_format = config.is_omitted("format")
+        self._follows_value = config.is_omitted("format") and schema_of(config) is None
+        self._charset = config.text("charset")
         self.writer = BodyWriter(
             config.text("format"),
             schema_of(config),
@@ -166,7 +171,7 @@ class Content:
 
     @property
     def media_type(self) -> str:
-        """The media type of the bodies that `write` returns."""
+        """The media type of the format. `encode` gives that of one body."""
         return MEDIA_TYPES[self.writer.format]
 
     def write(self, document: Document, names: Names) -> bytes:
@@ -174,17 +179,23 @@ class Content:
 
         Raises a data error if the format cannot represent the value.
         """
-        return self.writer.write(*self.value(document, names))
+        return self.encode(document, names)[0]
+
+    def encode(self, document: Document, names: Names) -> tuple[bytes, str]:
+        """Return the result of `write`, and its media type."""
+        takes_bytes = self._follows_value or self.writer.format == "bytes"
+        value, types = content_with_types(self._content, document, names, takes_bytes=takes_bytes)
+        if not (self._follows_value and isinstance(value, str | bytes)):
+            return self.writer.write(value, types), self.media_type
+        format_ = writing.format_of(value)
+        charset = f"; charset={self._charset}" if format_ == "text" else ""
+        return writing.write(value, format_, charset=self._charset), MEDIA_TYPES[format_] + charset
 
     def value(self, document: Document, names: Names) -> tuple[Any, FieldTypes]:
-        """Return the value that `write` serializes, and the types of its fields."""
-        value, types = content_with_types(
+        """Return the value for `writer`, and the types of its fields."""
+        return content_with_types(
             self._content, document, names, takes_bytes=self.writer.format == "bytes"
         )
-        is_quoted = self._has_default_format and self.writer.format == "json"
-        if is_quoted and declared_text.is_declared(value, document):
-            declared_text.warn_of_quotes(document, names)
-        return value, types
 
 
 def short_id(key: str, *, bytes_max: int) -> str:

@@ -121,7 +121,8 @@ class AmqpPublish(sdk.Capabilities, standard=True):
         names = context.names
         exchange = _check_short_string("exchange", self._exchange.text(document, names))
         key = _check_short_string("routing_key", self._key.text(document, names))
-        properties = {"content_type": self._content.media_type}
+        content, media_type = self._content.encode(document, names)
+        properties = {"content_type": media_type}
         for name, template in self._property_templates.items():
             if template is not None:
                 properties[_STRING_PROPERTIES[name]] = _check_short_string(
@@ -132,7 +133,7 @@ class AmqpPublish(sdk.Capabilities, standard=True):
             {
                 "exchange": exchange,
                 "routing_key": key,
-                "content": self._content.write(document, names),
+                "content": content,
                 "headers": self._render_headers(document, names),
                 "properties": properties,
             },

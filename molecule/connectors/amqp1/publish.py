@@ -25,6 +25,7 @@ from molecule.sdk.messaging import ForwardedValues
 
 _ID_BYTES_MAX: Final = 128
 """The limit of Service Bus."""
+_BYTES: Final = "application/octet-stream"
 _TTL_MS_MAX: Final = 49 * 86_400_000
 """The whole days that fit in AMQP's 32-bit field."""
 _LONG: Final = range(-(2**63), 2**63)
@@ -145,8 +146,10 @@ class Amqp1Publish(sdk.Capabilities, standard=True):
         name = self._name.text(document, names)
         if not name:
             raise sdk.data_error(f"{kind}: must not be empty", field=kind)
-        content = self._content.write(document, names)
-        if self._send_as == "map" and not content.startswith(b"{"):
+        content, media_type = self._content.encode(document, names)
+        if self._send_as == "map" and not (
+            media_type.endswith("json") and content.startswith(b"{")
+        ):
             raise sdk.data_error(
                 "send_as: `map` requires the value to be an object", field="send_as"
             )
@@ -156,6 +159,8 @@ class Amqp1Publish(sdk.Capabilities, standard=True):
         if "correlation_id" in properties:
             properties["correlation_id"] = forwarded.restore(properties["correlation_id"])
         body = {kind: name, "content": content, "headers": headers, "properties": properties}
+        if media_type != self._content.media_type:
+            body["media_type"] = media_type
         if encoded := {
             header: base64.b64decode(original)
             for header, original in forwarded.facts.get("encoded_headers", {}).items()
@@ -187,12 +192,12 @@ class Amqp1Publish(sdk.Capabilities, standard=True):
             properties["absolute_expiry_time"] = Timestamp(now_ms + self._ttl_ms)
         if reply_to := properties.get("reply_to"):
             properties["reply_to"] = address_of(broker, Destination("queue", reply_to))
-        value = self._body_value(body["content"], broker)
+        value = self._body_value(body["content"], broker, body.get("media_type", ""))
         if isinstance(value, bytes):
             # JMS brokers turn bytes with a textual content type into a text message.
             is_jms = broker in JMS_BROKERS
-            media_type = "application/octet-stream" if is_jms else self._content.media_type
-            properties["content_type"] = Symbol(media_type)
+            media_type = body.get("media_type", self._content.media_type)
+            properties["content_type"] = Symbol(_BYTES if is_jms else media_type)
         header = {"durable": self._persistent, "priority": self._priority, "ttl": self._ttl_ms}
         originals = {
             name: Decoder(each).read() for name, each in body.get("encoded_headers", {}).items()
@@ -205,10 +210,11 @@ class Amqp1Publish(sdk.Capabilities, standard=True):
         )
         return b"".join(map(encode, sections))
 
-    def _body_value(self, content: bytes, broker: str) -> Any:
+    def _body_value(self, content: bytes, broker: str, media_type: str) -> Any:
         if self._send_as == "map":
             return json.loads(content, parse_int=_exact_integer, parse_float=_exact_fraction)
-        if self._send_as == "bytes" or (self._send_as == "auto" and broker not in JMS_BROKERS):
+        is_text = broker in JMS_BROKERS and media_type != _BYTES
+        if self._send_as == "bytes" or (self._send_as == "auto" and not is_text):
             return content
         try:
             return content.decode()

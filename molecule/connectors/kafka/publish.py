@@ -18,6 +18,7 @@ from molecule.connectors.kafka.keys import KEY_FIELDS, key_settings
 from molecule.connectors.kafka.producer import Message
 from molecule.connectors.kafka.registry.serializer import MODES, Serializer
 from molecule.expression.expression import data_error
+from molecule.expression.names import Names
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 from molecule.model.errors import InvalidConfig
@@ -149,13 +150,16 @@ class KafkaPublish(Capabilities, standard=True):
             if self._partition
             else None,
             "headers": forwarded.restore(headers),
-            "content": None
-            if is_tombstone
-            else self._values.prepare(*self._content.value(document, names)),
+            "content": None if is_tombstone else self._prepare_value(document, names),
         }
         if self._subject is not None:
             body["subject"] = self._subject.text(document, names)
         return Request(f"publish to {topic}", body)
+
+    def _prepare_value(self, document: Document, names: Names) -> Any:
+        if self._values.uses_registry:
+            return self._values.prepare(*self._content.value(document, names))
+        return self._content.write(document, names)
 
     def _prepare_key(self, value: Any, forwarded: ForwardedValues) -> Any:
         if self._has_text_keys or value is None:

@@ -92,11 +92,11 @@ class MqttPublish(sdk.Capabilities, standard=True):
         is_name = topic and not set(topic) & {"+", "#", "\0"}
         if not is_name or len(topic.encode()) > _TOPIC_BYTES_MAX:
             raise sdk.data_error(f"topic: {topic[:100]!r} is not a valid topic name", field="topic")
-        content = self._content.write(document, context.names)
+        content, media_type = self._content.encode(document, context.names)
         body: dict[str, Any] = {
             "topic": topic,
             "content": content,
-            "content_type": self._content.media_type,
+            "content_type": media_type,
         }
         forwarded = ForwardedValues(context.names)
         if headers := forwarded.repeatable_headers(self._headers.value(document, context.names)):

@@ -6,9 +6,9 @@ object's metadata. A retry uses the hash to recognize the object that it already
 
 import hashlib
 from contextlib import closing
+from pathlib import PurePosixPath
 from typing import TYPE_CHECKING, Final
 
-from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
@@ -24,6 +24,17 @@ from molecule.model.naming.ids import EffectKey
 if TYPE_CHECKING:
     from obstore.store import ObjectStore
 
+_TEXT_FILES: Final = {
+    ".csv": "text/csv",
+    ".htm": "text/html",
+    ".html": "text/html",
+    ".json": "application/json",
+    ".svg": "image/svg+xml",
+    ".tsv": "text/tab-separated-values",
+    ".xhtml": "application/xhtml+xml",
+    ".xml": "application/xml",
+}
+"""A string does not say what kind of text it is, so the object's name does."""
 _MARKER_KEY: Final = "moleculekey"
 """The name of the metadata entry that holds the hash of the effect key. It has only letters,
 because Azure is the most restrictive about such names.
@@ -81,14 +92,16 @@ class ObjectPut(BaseWrite, standard=True):
 
     recognizes_own_writes = transfers = True
 
-    def __init__(self, config: Config) -> None:
-        super().__init__(config)
-        self._media_type = MEDIA_TYPES[config.text("format")]
+    def _media_type(self, name: str, format_of_value: str | None) -> str:
+        by_name = _TEXT_FILES.get(PurePosixPath(name.lower()).suffix)
+        if format_of_value == "text" and by_name:
+            return by_name
+        return MEDIA_TYPES.get(format_of_value or self._format, MEDIA_TYPES["json"])
 
     async def perform(self, client: ObjectClient, request: Request, call: CallContext) -> Reply:
         """Write the object, applying `if_exists`."""
         name, content = request.body["path"], Outgoing(request.body["content"], call)
-        attributes = {"Content-Type": request.body.get("media_type") or self._media_type}
+        attributes = {"Content-Type": self._media_type(name, request.body.get("format"))}
         async with client.slot_for_call(name, call) as state:
             if self._if_exists != "replace":
                 marker = _effect_marker(call.effect_key)

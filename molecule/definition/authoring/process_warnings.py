@@ -4,13 +4,11 @@ Every build runs them. A deployment reports the refusals and coded warnings, and
 """
 
 from molecule.definition.authoring import (
-    combined_files,
     list_mistakes,
     order_mistakes,
     overwritten_files,
     record_mistakes,
     step_mistakes,
-    text_output,
     variable_mistakes,
 )
 from molecule.definition.mistakes import lint_warnings
@@ -26,8 +24,6 @@ def find(definition: ProcessDefinition, root: YamlNode, *, limit: int) -> list[F
     step_mistakes.warn(definition, root, findings)
     list_mistakes.warn(definition, findings)
     overwritten_files.warn(definition, findings)
-    combined_files.warn(definition, findings)
-    text_output.warn(definition, findings)
     order_mistakes.warn(definition, findings)
     record_mistakes.warn(definition, findings)
     return [

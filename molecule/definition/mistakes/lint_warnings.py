@@ -12,7 +12,7 @@ from molecule.definition.mistakes import (
     literal_text,
     settings,
 )
-from molecule.definition.mistakes.settings import Mistake, Setting, Severity, Use
+from molecule.definition.mistakes.settings import Mistake, Severity, Use
 from molecule.definition.process.model import ProcessDefinition, StepNode
 from molecule.definition.shapes import flow
 from molecule.definition.shapes.problems import Keys
@@ -96,7 +96,6 @@ def _of_settings(step: StepNode, is_field: literal_text.IsField) -> _Located:
             found += literal_text.by_syntax(setting)
             if not found and setting.reads_input:
                 found += literal_text.by_fields(setting, is_unread)
-            found += _of_body(step, setting)
         elif setting.use is Use.FIELD and re.fullmatch(r"[a-z_]\w*(\.[a-z_]\w*)+", setting.name):
             outer, _, inner = setting.name.partition(".")
             what = f"{setting.name} is one field with a dot in its name"
@@ -122,16 +121,6 @@ def _may_read_properties(definition: ProcessDefinition) -> bool:
         for one in steps
     )
     return is_read or is_passed_on
-
-
-def _of_body(step: StepNode, setting: Setting) -> Iterator[Mistake]:
-    first = setting.parts[0]
-    if setting.keys == ("body",) and isinstance(first, str) and re.match(r'[\s\[]*\{\s*"', first):
-        others = (one.name.lower() for one in settings.of_step(step))
-        if "content-type" not in others:
-            what = "this body is a string that looks like JSON, and is not sent as a JSON object"
-            hint = 'write the body as a YAML map, as in `body: {name: "${name}"}`'
-            yield Mistake(WarningCode.MALFORMED_OUTPUT, what, hint)
 
 
 def _of_yaml(step: StepNode, node: YamlNode) -> _Located:

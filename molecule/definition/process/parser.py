@@ -44,6 +44,7 @@ from molecule.definition.process import (
 from molecule.definition.process.checks import (
     batch_obstacles,
     bookmark_checks,
+    combined_file_checks,
     event_version_checks,
     newer_event_checks,
     not_found_checks,
@@ -177,6 +178,7 @@ def _with_checked_writes(definition: ProcessDefinition, findings: Findings) -> P
     event_version_checks.check(definition, findings)
     newer_event_checks.check(definition, findings)
     bookmark_checks.check(definition, findings)
+    combined_file_checks.check(definition, findings)
     returned_file_checks.check(definition, findings)
     unused_lookups.check(definition, findings)
     shared_file_checks.check(definition, findings)

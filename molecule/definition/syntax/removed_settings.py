@@ -40,6 +40,9 @@ FIELDS: Final = {
     ),
     "version_from": "set `version` on the step if `GS08` must differ from the message's guide",
     "whole_numbers": "give the step a `schema` if the target must have integer columns",
+    "xml_declaration": (
+        "read the input as bytes if the result must cover an XML declaration that is wrong"
+    ),
 }
 """What to do for each field after deleting it."""
 
@@ -90,6 +93,10 @@ WARNING_CODES: Final = {
     "incomplete_list": (
         "delete the code, and read with `http.paginate` and `more: false` or `total: false` if a "
         "part of the list is enough"
+    ),
+    "malformed_output": (
+        "delete the code, and set `format: json` if a string must be written in quotes, or "
+        "`layout.widths` for a fixed-width file"
     ),
     "misread_date": "delete the code, because `$toMillis` now fails for a date that does not fit",
     "missing_effect_key": "write `missing_once_per`",

@@ -30,7 +30,6 @@ class WarningCode(StrEnum):
 
     # Wrong values
     LOST_SORT_ORDER = auto()
-    MALFORMED_OUTPUT = auto()
     SKIPPED_NOT_FOUND = auto()
     REPEATED_COLUMN = auto()
     STALE_RECORD = auto()

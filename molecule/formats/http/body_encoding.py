@@ -19,7 +19,7 @@ from molecule.expression.names import Names
 from molecule.expression.template import Template, format_scalar, typed_content
 from molecule.formats import writing
 from molecule.formats.fixed_scale import with_scales
-from molecule.formats.http.content_types import ContentType, xml_charset
+from molecule.formats.http.content_types import ContentType
 from molecule.formats.http.form_fields import flatten
 from molecule.formats.layouts import read_layout
 from molecule.formats.schemas.json_schema import Schema
@@ -73,7 +73,9 @@ class BodyEncoder:
         """
         name = next((name for name in headers if name.lower() == "content-type"), "Content-Type")
         is_xml = self._schema is not None and "xml" in self._schema.shape.annotations
-        header = headers.get(name) or (_XML if is_xml else _default_type(value, document))
+        header = headers.get(name) or (
+            _XML if is_xml else _default_type(value, None if self._schema else document)
+        )
         declared = ContentType.parse(header)
         if self._schema is not None:
             from molecule.formats.typed.writing import conform_value
@@ -100,7 +102,7 @@ class BodyEncoder:
 
     def _serialize(self, value: Any, declared: ContentType) -> bytes:
         charset = declared.charset or "utf-8"
-        if isinstance(value, str) and not declared.is_json:
+        if isinstance(value, str) and (not declared.is_json or _is_json_structure(value)):
             return _encode_text(value, declared)
         if declared.media_type == _FORM:
             pairs = _form_pairs(value)
@@ -201,10 +203,19 @@ def _with_file_bytes(field: Any, restored: Any) -> Any:
 def _default_type(value: Any, document: Document | None) -> str:
     if isinstance(value, bytes | Stored):
         return _BINARY
+    if not isinstance(value, str) or document is None or _is_json_structure(value):
+        return _JSON
     # Steps keep a document's media type when they change its value, so check the value too.
-    if is_markup(value) and document is not None and ContentType.parse(document.media_type).is_xml:
+    own = ContentType.parse(document.media_type)
+    if own.is_xml and is_markup(value):
         return document.media_type
-    return _JSON
+    if value is document.value and own.media_type.startswith("text/") and not own.is_xml:
+        return f"{own.media_type}; charset=utf-8"
+    return _XML if value.lstrip().startswith("<?xml") else "text/plain; charset=utf-8"
+
+
+def _is_json_structure(text: str) -> bool:
+    return text.lstrip().startswith(("{", "[")) and is_json_text(text)
 
 
 def _json(value: Any) -> bytes:
@@ -215,8 +226,7 @@ def _json(value: Any) -> bytes:
 
 
 def _encode_text(text: str, declared: ContentType) -> bytes:
-    in_declaration = xml_charset(text[:200].encode(errors="replace")) if declared.is_xml else ""
-    charset = declared.charset or in_declaration or "utf-8"
+    charset = declared.charset or "utf-8"
     try:
         return with_xml_encoding(text, charset).encode(charset)
     except UnicodeEncodeError as error:

@@ -17,9 +17,8 @@ from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import data_error
 from molecule.formats.writers.callback_file import CallbackFile
 from molecule.model.document import Document, Stored
-from molecule.steps.data.binary_input import BinaryInput
 from molecule.steps.data.content import FROM, emit_result
-from molecule.steps.data.stored_content import chunks_of, gathered
+from molecule.steps.data.stored_content import chunks_of, gathered, written_content
 
 COMPRESSIONS: Final = ("gzip", "zip", "bz2", "zlib")
 _GZIP_WBITS: Final = 31
@@ -69,11 +68,11 @@ class DataCompress(CoreCapabilities, standard=True):
     def __init__(self, config: Config) -> None:
         self._as = config.text("as")
         self._name = config.template("name")
-        self._input = BinaryInput(config, packs=True)
+        self._from = config.texts("from")
 
     def process(self, document: Document, context: StepContext) -> Emit:
         """Emit the compressed bytes."""
-        content = self._input.read(document, context)
+        content = written_content(document, self._from)
         chunks = chunks_of(content, context)
         if self._as != "zip":
             return emit_result(document, gathered(self._compress(chunks), content, context))

@@ -17,9 +17,8 @@ from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import data_error
 from molecule.model.document import Document, Stored
 from molecule.model.errors import InvalidConfig
-from molecule.steps.data.binary_input import BinaryInput
 from molecule.steps.data.content import FROM, emit_result, input_text
-from molecule.steps.data.stored_content import chunks_of, gathered
+from molecule.steps.data.stored_content import chunks_of, gathered, written_content
 
 _BYTE_ENCODERS: Final[dict[str, Callable[[bytes], str]]] = {
     "base64": lambda content: base64.b64encode(content).decode(),
@@ -78,7 +77,6 @@ class DataEncode(CoreCapabilities, standard=True):
     def __init__(self, config: Config) -> None:
         self._as = config.text("as")
         self._from = config.texts("from")
-        self._input = BinaryInput(config, packs=True)
         self._line_length = config.integer("line_length")
         if self._line_length and (self._as != "base64" or self._line_length % 4):
             raise InvalidConfig("line_length: requires `as: base64`, and must be a multiple of 4")
@@ -86,7 +84,7 @@ class DataEncode(CoreCapabilities, standard=True):
     def process(self, document: Document, context: StepContext) -> Emit:
         """Emit the encoded string."""
         if self._as in _BYTE_ENCODERS:
-            content = self._input.read(document, context)
+            content = written_content(document, self._from)
             if not isinstance(content, Stored):
                 return emit_result(document, self._encode(content))
             result = gathered(self._encode_all(chunks_of(content, context)), content, context)

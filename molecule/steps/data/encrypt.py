@@ -16,7 +16,6 @@ from molecule.component.spec import Example, Field, Spec
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 from molecule.model.naming.ids import EffectKey
-from molecule.steps.data.binary_input import BinaryInput, detail_of
 from molecule.steps.data.content import FROM
 from molecule.steps.data.crypto_keys import (
     ASSOCIATED,
@@ -27,7 +26,7 @@ from molecule.steps.data.crypto_keys import (
     encryption_keys,
     run_offloaded,
 )
-from molecule.steps.data.stored_content import load, size_of, unload
+from molecule.steps.data.stored_content import load, size_of, unload, written_content
 
 _NONCE_LABEL: Final = b"molecule: nonces of data.encrypt"
 
@@ -80,11 +79,11 @@ class DataEncrypt(CoreCapabilities, standard=True):
     def __init__(self, config: Config) -> None:
         self._associated = config.optional_expression("associated")
         self._as_text = config.text("encoding") == "base64"
-        self._input = BinaryInput(config, packs=True)
+        self._from = config.texts("from")
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build a request with the plaintext and its associated data."""
-        body = self._input.request_body(document)
+        body = {"content": written_content(document, self._from)}
         associated = self._associated.text(document, context.names) if self._associated else ""
         return Request(
             f"encrypt {size_of(body['content'])} bytes", {**body, "associated": associated}
@@ -105,7 +104,7 @@ class DataEncrypt(CoreCapabilities, standard=True):
 
         ciphertext: Any = await run_offloaded(encrypt, len(content))
         result = encode_binary(ciphertext, "base64") if self._as_text else ciphertext
-        return Reply((await unload(result, request.body["content"], call),), detail_of(request))
+        return Reply((await unload(result, request.body["content"], call),), request.target)
 
 
 def _derive_nonce(key: bytes, effect: EffectKey, *, content: bytes, associated: bytes) -> bytes:

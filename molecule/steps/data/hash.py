@@ -12,9 +12,8 @@ from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.model.document import Document
-from molecule.steps.data.binary_input import XML_DECLARATION, BinaryInput
 from molecule.steps.data.content import FROM, emit_result
-from molecule.steps.data.stored_content import chunks_of
+from molecule.steps.data.stored_content import chunks_of, written_content
 
 _ALGORITHMS: Final = {"sha256": "sha256", "sha512": "sha512", "md5_checksum": "md5"}
 
@@ -34,7 +33,6 @@ _ALGORITHMS: Final = {"sha256": "sha256", "sha512": "sha512", "md5_checksum": "m
             ),
             "encoding": Field.choice("Encoding of the hash.", ("hex", "base64"), default="hex"),
             "from": FROM,
-            "xml_declaration": XML_DECLARATION,
         },
         errors="`data`: the input is not a string or bytes.",
         by_row=True,
@@ -59,12 +57,12 @@ class DataHash(CoreCapabilities, standard=True):
     def __init__(self, config: Config) -> None:
         self._algorithm = _ALGORITHMS[config.text("as")]
         self._hex = config.text("encoding") == "hex"
-        self._input = BinaryInput(config)
+        self._from = config.texts("from")
 
     def process(self, document: Document, context: StepContext) -> Emit:
         """Emit the hash as a string."""
         hasher = hashlib.new(self._algorithm, usedforsecurity=False)
-        for chunk in chunks_of(self._input.read(document, context), context):
+        for chunk in chunks_of(written_content(document, self._from), context):
             hasher.update(chunk)
         digest = hasher.digest()
         return emit_result(

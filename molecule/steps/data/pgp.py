@@ -14,9 +14,8 @@ from molecule.formats.text_encoding import CHARSETS, decode_text
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 from molecule.model.errors import InvalidConfig
-from molecule.steps.data.binary_input import XML_DECLARATION, BinaryInput, detail_of
 from molecule.steps.data.content import FROM
-from molecule.steps.data.stored_content import load, size_of, unload
+from molecule.steps.data.stored_content import load, size_of, unload, written_content
 
 _ARMOR: Final = Field.boolean(
     "Output an ASCII-armored string. If false, the output is bytes.", default=True
@@ -64,8 +63,7 @@ class _PgpOperation(CoreCapabilities):
 
     def __init__(self, config: Config, action: str, *options: str) -> None:
         self._action = action
-        packs = action == "encrypt" or (action == "sign" and config.text("as") != "detached")
-        self._input = BinaryInput(config, packs=packs)
+        self._from = config.texts("from")
         self._options = {name: config.anything(name) for name in options}
         self._charset = config.optional_text("charset") if "charset" in config else None
         if self._options.get("armor"):
@@ -74,7 +72,7 @@ class _PgpOperation(CoreCapabilities):
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build a request with the input."""
         del context
-        body = self._input.request_body(document)
+        body = {"content": written_content(document, self._from)}
         return Request(f"{self._action} {size_of(body['content'])} bytes", body)
 
     async def perform(self, client: Pgp, request: Request, call: CallContext) -> Reply:
@@ -84,7 +82,7 @@ class _PgpOperation(CoreCapabilities):
         result: Any = await client.run(self._action, content, self._options)
         if self._charset:
             result = decode_text(result, self._charset)
-        return Reply((await unload(result, request.body["content"], call),), detail_of(request))
+        return Reply((await unload(result, request.body["content"], call),), request.target)
 
 
 @operation(
@@ -165,7 +163,6 @@ class PgpDecrypt(_PgpOperation, standard=True):
             ),
             "armor": _ARMOR,
             "from": FROM,
-            "xml_declaration": XML_DECLARATION,
         },
         effect=None,
         connection=True,
@@ -240,4 +237,4 @@ class PgpVerify(_PgpOperation, standard=True):
         call.before_send()
         options = {**self._options, "signature": request.body["signature"].hex()}
         await client.run("verify", request.body["content"], options)
-        return Reply((), detail_of(request))
+        return Reply((), request.target)

@@ -12,7 +12,6 @@ from molecule.component.registry import operation
 from molecule.component.spec import Example, Spec
 from molecule.model.document import Document
 from molecule.model.effect import Effect
-from molecule.steps.data.binary_input import XML_DECLARATION, BinaryInput, detail_of
 from molecule.steps.data.content import FROM
 from molecule.steps.data.crypto_keys import (
     AS,
@@ -22,7 +21,7 @@ from molecule.steps.data.crypto_keys import (
     encode_binary,
     run_offloaded,
 )
-from molecule.steps.data.stored_content import load, size_of
+from molecule.steps.data.stored_content import load, size_of, written_content
 
 
 @operation(
@@ -36,7 +35,6 @@ from molecule.steps.data.stored_content import load, size_of
             "as": AS,
             "encoding": SIGNATURE_ENCODING,
             "from": FROM,
-            "xml_declaration": XML_DECLARATION,
         },
         effect=None,
         connection=True,
@@ -63,12 +61,12 @@ class DataSign(CoreCapabilities, standard=True):
     def __init__(self, config: Config) -> None:
         self._is_ed25519 = config.text("as") == "ed25519"
         self._encoding = config.text("encoding")
-        self._input = BinaryInput(config)
+        self._from = config.texts("from")
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build a request with the content to sign."""
         del context
-        body = self._input.request_body(document)
+        body = {"content": written_content(document, self._from)}
         return Request(f"sign {size_of(body['content'])} bytes", body)
 
     async def perform(self, client: Keys, request: Request, call: CallContext) -> Reply:
@@ -82,4 +80,4 @@ class DataSign(CoreCapabilities, standard=True):
             return hmac.digest(client.secrets()[0], content, hashlib.sha256)
 
         signature = await run_offloaded(sign, len(content))
-        return Reply((encode_binary(signature, self._encoding),), detail_of(request))
+        return Reply((encode_binary(signature, self._encoding),), request.target)

@@ -14,10 +14,11 @@ from molecule.component.contract import CallContext, Emit, PartStore, StepContex
 from molecule.expression.expression import data_error
 from molecule.formats.reading import MEMORY_LIMIT
 from molecule.formats.writers.file_sink import FileSink
+from molecule.formats.xml.declarations import with_xml_encoding
 from molecule.model.document import Document, DocumentRef, Stored
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
-from molecule.steps.data.content import emit_result, input_bytes
+from molecule.steps.data.content import emit_result, input_bytes, input_value
 
 _COPIES: Final = 8
 """How many times its input's size a step may need in memory."""
@@ -29,6 +30,14 @@ def input_content(document: Document, names: tuple[str, ...]) -> bytes | Stored:
     if isinstance(document.value, Stored) and not names:
         return document.value
     return input_bytes(document, names)
+
+
+def written_content(document: Document, names: tuple[str, ...]) -> bytes | Stored:
+    """Like `input_content`, but a string gives the bytes that a step writes or sends for it."""
+    content = input_content(document, names)
+    if isinstance(content, bytes) and isinstance(value := input_value(document, names), str):
+        return content if (text := with_xml_encoding(value)) is value else text.encode()
+    return content
 
 
 def size_of(content: bytes | Stored) -> int:

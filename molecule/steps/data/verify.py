@@ -15,7 +15,6 @@ from molecule.component.spec import Example, Field, Spec
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import StepError
-from molecule.steps.data.binary_input import BinaryInput, detail_of
 from molecule.steps.data.content import FROM
 from molecule.steps.data.crypto_keys import (
     AS,
@@ -25,7 +24,7 @@ from molecule.steps.data.crypto_keys import (
     decode_binary,
     run_offloaded,
 )
-from molecule.steps.data.stored_content import load, size_of
+from molecule.steps.data.stored_content import load, size_of, written_content
 
 
 @operation(
@@ -70,11 +69,11 @@ class DataVerify(CoreCapabilities, standard=True):
         self._signature = config.expression("signature")
         self._is_ed25519 = config.text("as") == "ed25519"
         self._encoding = config.text("encoding")
-        self._input = BinaryInput(config)
+        self._from = config.texts("from")
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build a request with the signed content and its signature."""
-        body = self._input.request_body(document)
+        body = {"content": written_content(document, self._from)}
         value = self._signature.value(document, context.names)
         # Treat a missing signature as invalid, so that a catch for `bad_signature` handles it too.
         signature = value if isinstance(value, str) else ""
@@ -91,7 +90,7 @@ class DataVerify(CoreCapabilities, standard=True):
         check = _verify_ed25519 if self._is_ed25519 else _verify_hmac
         if not await run_offloaded(lambda: check(client, content, signature), len(content)):
             raise _signature_error("it does not match the key or the content")
-        return Reply((), detail_of(request))
+        return Reply((), request.target)
 
 
 def _verify_hmac(client: Keys, content: bytes, signature: bytes) -> bool:

@@ -15,7 +15,6 @@ from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import data_error
 from molecule.formats.xml.declarations import is_markup
-from molecule.formats.xml.declared_text import PLAIN_TEXT
 from molecule.formats.xml.documents import InvalidXml, decode_xml
 from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig, StepError
@@ -116,7 +115,7 @@ class XmlTransform(CoreCapabilities, standard=True):
             if item is not None
         }
         result = xslt_pool.transform(self._xslt, xml, parameters, time_ms=self._time_ms)
-        media_type = "application/xml" if is_markup(result) else PLAIN_TEXT
+        media_type = "application/xml" if is_markup(result) else "text/plain; charset=utf-8"
         media_type = "text/html" if _HTML.match(result) else media_type
         return Emit(None, replace(emit_result(document, result).document, media_type=media_type))
 

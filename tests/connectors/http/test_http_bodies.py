@@ -68,7 +68,7 @@ async def api():
 @pytest.mark.parametrize(
     ("content_type", "value", "content"),
     [
-        (None, "hi", b'"hi"'),
+        (None, "hi", b"hi"),
         (None, {"n": ExactNumber("1234567890.1234567891")}, b'{"n":1234567890.1234567891}'),
         ("application/json", "hi", b'"hi"'),
         ("application/json; charset=iso-8859-1", {"a": "ü"}, b'{"a":"\xfc"}'),
@@ -76,7 +76,7 @@ async def api():
         ("application/x-ndjson", [{"a": 1}, {"a": 2}], b'{"a":1}\n{"a":2}\n'),
         ("text/plain", 'say "ü"', 'say "ü"'.encode()),
         ("text/plain; charset=windows-1252", "5 €", b"5 \x80"),
-        ("text/xml", LATIN_XML, LATIN_XML.encode("latin-1")),
+        ("text/xml; charset=iso-8859-1", LATIN_XML, LATIN_XML.encode("latin-1")),
         ("text/xml", b"\xff raw", b"\xff raw"),
         ("text/csv", [{"a": 1, "b": "x,y"}], b'a,b\r\n1,"x,y"\r\n'),
         (FORM, {"b": "x&y=ü", "a": [1, True], "c": None}, b"b=x%26y%3D%C3%BC&a=1&a=true&c="),
@@ -88,7 +88,8 @@ async def api():
 def test_the_body_is_encoded_as_its_content_type_says(content_type, value, content):
     request = prepared(post(content_type), value)
     assert request["content"] == content
-    assert list(request["headers"].values()) == [content_type or "application/json"]
+    default = "text/plain; charset=utf-8" if isinstance(value, str) else "application/json"
+    assert list(request["headers"].values()) == [content_type or default]
 
 
 def test_a_map_is_written_as_xml_with_escaped_text():

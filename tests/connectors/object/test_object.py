@@ -112,7 +112,7 @@ async def test_another_object_is_replaced_skipped_or_an_error(
     assert (await performed(client, skip, ROW, key="third")).values == ({"written": False},)
     assert await content(server, "late/UA1.json") == b'{"name":"UA1"}'
     await performed(client, PUT % ", content: another", ROW, key="fourth")
-    assert await content(server, "late/UA1.json") == b'"another"'
+    assert await content(server, "late/UA1.json") == b"another"
 
 
 async def test_an_object_created_between_the_check_and_the_write_is_not_replaced(

@@ -41,7 +41,13 @@ def values_of(content, format_):
         ("json_lines", None),
         ("csv", None),
         ("xml", {"record": "p:a/b/c", "namespaces": {"p": "urn:p"}}),
-        ("fixed_width", {"columns": [{"name": "n", "width": 3}, {"name": "text", "width": 9}]}),
+        (
+            "fixed_width",
+            {
+                "columns": [{"name": "n", "width": 3}, {"name": "text", "width": 9}],
+                "widths": "characters",
+            },
+        ),
     ],
 )
 def test_text_formats_have_the_same_bytes(format_, settings, charset, count):

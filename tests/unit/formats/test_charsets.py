@@ -23,7 +23,10 @@ HEADERS = {
 }
 FORMATS: dict[str, tuple[Any, Any]] = {
     "csv": (None, [{"a": "é, x", "b": "\n"}, {"a": "ñ", "b": "1"}]),
-    "fixed_width": ({"columns": [{"name": "a", "width": 3}]}, [{"a": "é"}, {"a": "ñ"}]),
+    "fixed_width": (
+        {"columns": [{"name": "a", "width": 3}], "widths": "characters"},
+        [{"a": "é"}, {"a": "ñ"}],
+    ),
     "x12": (None, [HEADERS | {"segments": [{"tag": "N1", "e1": [{"c1": "éñ"}]}]}]),
     "xml": ({"record": "all/r"}, [{"a": {"_": "é"}}, {"_b": "ñ"}]),
     "text": (None, "éñ\n"),

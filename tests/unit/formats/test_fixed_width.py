@@ -107,6 +107,17 @@ def test_a_bad_line_is_told_with_its_column(content: bytes, told: tuple[int, str
     assert good == VALUE
 
 
+def test_a_character_of_several_bytes_is_written_only_if_the_unit_is_known() -> None:
+    def line(charset: str, **widths: str) -> bytes:
+        layout = read_layout("fixed_width", {"columns": [{"name": "a", "width": 3}], **widths})
+        return write({"a": "ü"}, "fixed_width", layout=layout, charset=charset)
+
+    assert line("iso-8859-1") == b"\xfc  \n"
+    assert line("utf-8", widths="characters") == "ü  \n".encode()
+    with pytest.raises(StepError, match=r"set layout\.widths"):
+        line("utf-8")
+
+
 def test_widths_count_characters_and_a_nul_is_one() -> None:
     layout = {"columns": [{"name": "a", "width": 2}, {"name": "b", "width": 1}]}
     assert read_outcomes("éñx\n\0 \0".encode(), layout) == [
@@ -163,7 +174,7 @@ NUMBER = st.integers(-9_999, 99_999).map(lambda cents: f"{cents / 100:.2f}")
     )
 )
 def test_written_rows_are_read_back(rows: list[dict[str, str]]) -> None:
-    assert read_outcomes(written(rows)) == [
+    assert read_outcomes(written(rows, {**PLAIN, "widths": "characters"})) == [
         row | {"amount": "0.00" if row["amount"] == "-0.00" else row["amount"]} for row in rows
     ]
 

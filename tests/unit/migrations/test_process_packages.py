@@ -115,6 +115,24 @@ def test_a_stored_version_is_held_if_returned_columns_would_be_sent_on(output, v
     assert process_packages.may_be_held(process_packages.migrate(old)) == is_held
 
 
+@pytest.mark.parametrize(
+    ("settings", "is_key", "reason"),
+    [
+        ("from: xml", True, "now gives another hash"),
+        ("from: xml", False, ""),
+        ("from: note", True, ""),
+        ("from: xml, xml_declaration: correct", True, ""),
+        ("from: xml, xml_declaration: keep", False, "relies on `xml_declaration: keep`"),
+    ],
+)
+def test_a_stored_version_is_held_if_its_hash_of_xml_would_change(settings, is_key, reason):
+    steps = f"{{id: h, type: data.hash, {settings}, output: {{into: digest}}}}"
+    built = stored(steps + ", {id: d, type: dedup, key: digest}" * is_key, 2)
+    old = process_packages.with_marks_of_age(built, 5, {12: 1, 13: 9})
+    hold = process_packages.hold(orjson.loads(process_packages.migrate(old)), {})
+    assert (reason in hold, bool(hold)) == (True, bool(reason))
+
+
 DIFF = "{id: d, type: diff, by: ref}"
 JOINED = """'id & "-" & suffix'"""
 

@@ -146,7 +146,6 @@ MISTAKES = {
     "object key without quotes": Mistake(
         N8N_JAVASCRIPT, VALUE, "{name: name}", '{"name": name}', '"name"'
     ),
-    "JSON as text": Mistake(BOOMI, BODY, '\'{"n": "${name}"}\'', '{n: "${name}"}', "YAML"),
     # Operators and functions of other languages
     "==": Mistake(OPERATORS, IF, 'status == "paid"', 'status = "paid"', "write ="),
     "&&": Mistake(N8N_JAVASCRIPT, IF, "id > 1 && total > 1", "id > 1 and total > 1", "write and"),

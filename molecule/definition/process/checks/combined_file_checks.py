@@ -1,16 +1,15 @@
-"""Warn when the file that `combine` has made goes where a whole file does not fit."""
+"""Refuse a process that puts the file of a `combine` where a whole file does not fit."""
 
 from itertools import pairwise
 from typing import Final
 
 from molecule.definition.process.model import OutputMode, ProcessDefinition, StepNode
 from molecule.definition.syntax.findings import Findings
-from molecule.definition.syntax.warning_codes import WarningCode
 
 _NOT_APPENDABLE: Final = frozenset({"json", "xml", "excel", "parquet", "avro"})
 
 
-def warn(definition: ProcessDefinition, findings: Findings) -> None:
+def check(definition: ProcessDefinition, findings: Findings) -> None:
     """Check the file writes and the response of a process."""
     # Called processes are checked separately.
     steps = [step for step in definition.all_steps() if step.place.file == definition.file]
@@ -19,21 +18,24 @@ def warn(definition: ProcessDefinition, findings: Findings) -> None:
             if _file_format(before) and _writes_input(step) and step.place.file == definition.file:
                 _check_write(before, step, findings)
     if _replies_with_result(definition) and _file_format(last := definition.steps[-1]):
-        findings.advise(
+        findings.refuse(
             (last.place.line, last.place.column),
             last.path,
             "the caller receives the combined file as base64 inside JSON",
-            "add a `respond` step with a `content-type` header to send the file itself",
-            WarningCode.MALFORMED_OUTPUT,
+            "add a `respond` step with a `content-type` header to send the file itself, or a "
+            "`data.encode` step to send it as base64",
         )
 
 
 def _check_write(combine: StepNode, write: StepNode, findings: Findings) -> None:
     format_, layout = _file_format(combine), combine.config.anything("layout") or {}
-    is_unchanged = write.config.text("format") in ("auto", "bytes")
+    is_unchanged = write.config.is_omitted("format") or write.config.text("format") in (
+        "auto",
+        "bytes",
+    )
     if not is_unchanged and combine.output.mode is OutputMode.REPLACE:
         what = f"step {combine.id} outputs a finished {format_} file, which is serialized again"
-        hint = "set `format: bytes` to write it unchanged"
+        hint = "remove `format` to write it unchanged"
     elif not (write.config.has("if_exists") and write.config.text("if_exists") == "append"):
         return
     elif format_ == "csv" and layout.get("header") is not False:
@@ -44,9 +46,7 @@ def _check_write(combine: StepNode, write: StepNode, findings: Findings) -> None
         hint = "use `format: json_lines`, or put ${$execution.id} in the path"
     else:
         return
-    findings.advise(
-        (write.place.line, write.place.column), write.path, what, hint, WarningCode.MALFORMED_OUTPUT
-    )
+    findings.refuse((write.place.line, write.place.column), write.path, what, hint)
 
 
 def _file_format(step: StepNode) -> str:
