@@ -56,6 +56,7 @@ _MAPPING_UPDATES: Final = (
     "salesforce.update",
     "salesforce.upsert",
 )
+_FIELD_PATH: Final = re.compile(r"(?!(true|false|null)$)[^\W\d][\w.]*")
 _TABLE_WRITES: Final = re.compile(r"(delta|iceberg|snowflake|sql)\.write")
 _FILE_WRITES: Final = re.compile(r"(file|ftp|sftp|smb)\.write|object\.put")
 _OTHER_DATABASES: Final = ("sqlite", "mysql", "mariadb", "sqlserver", "oracle")
@@ -238,6 +239,7 @@ def _migrate_process(
     _keep_returned_files_newest(editor, root)
     _keep_shared_catches(editor, root)
     _keep_partial_replacements(editor, root, related)
+    _keep_absent_parents(editor, root)
     _keep_accepted_responses(editor, root)
     _keep_discarding_results(editor, root)
     _migrate_accepted_warnings(editor, root)
@@ -336,6 +338,25 @@ def _keep_discarding_results(editor: _Editor, root: YamlNode) -> None:
             is_post = str(part.value("method")).upper() in ("POST", "PUT", "PATCH", "DELETE")
             if _WRITES.fullmatch(part.type) or (part.type == "http.request" and is_post):
                 editor.set(part, ("output",), "keep")
+
+
+def _keep_absent_parents(editor: _Editor, root: YamlNode) -> None:
+    """State the choice of a replacement that accepted `skipped_replacement`."""
+    parts = [Part("", "", (), root, root), *_steps(root.items.get("steps"), ("steps",), root, "")]
+    accepting = [one.path for one in parts if "skipped_replacement" in _accepted(one)]
+    for part in parts:
+        if part.type == "sql.replace":
+            # If one expression returns no rows for its document, `keep` would not clear them.
+            is_plain = not part.has("children") and part.value("values") is None
+            sources = process_settings.scalars(part.node.items.get("where")) if is_plain else ()
+        elif _TABLE_WRITES.fullmatch(part.type) and part.value("mode") == "replace":
+            sources = re.findall(r"\$\{(.*?)\}", str(part.value("table")))
+        else:
+            continue
+        reads_rows = any(_FIELD_PATH.fullmatch(one.strip()) for one in sources)
+        is_accepted = any(part.path[: len(path)] == path for path in accepting)
+        if reads_rows and is_accepted and not part.has("if_empty"):
+            editor.set(part, ("if_empty",), "keep")
 
 
 def _migrate_accepted_warnings(editor: _Editor, root: YamlNode) -> None:

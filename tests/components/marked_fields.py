@@ -72,7 +72,7 @@ _ADJUSTMENTS = {
     "sql.delete.values": {"values": {"flight": "@"}},
     "sql.lookup.each": {"parameters": {"tail": "$"}},
     "sql.lookup.key": {"each": "$"},
-    "sql.replace.children": {"children": '{"item": @}'},
+    "sql.replace.children": {"children": '{"item": @}', "if_empty": None},
     "sql.upsert.values": {"values": {"flight": "@"}},
     "table.delete.equals": {"if": "equals"},
     "table.put.equals": {"if": "equals"},

@@ -36,8 +36,7 @@ from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
 
-_NO_PARENT: Final = "`where` had no value, so nothing was deleted [skipped_replacement]"
-"""By the code at its end, the engine warns if an empty list is not normal for the step."""
+_NO_PARENT: Final = "`where` had no value, so nothing was deleted"
 
 
 @operation(
@@ -67,9 +66,8 @@ _NO_PARENT: Final = "`where` had no value, so nothing was deleted [skipped_repla
             ),
             "if_empty": Field.choice(
                 "Whether a list without any row should `fail`, `clear` the old rows, or `keep` "
-                "them. Without `where`, the default is `fail`. It is `clear` if `where` takes its "
-                "values directly from `$trigger`, variables or constants. If they come from the "
-                "rows, an empty list names no parent, so even `clear` keeps the old rows.",
+                "them. The default is `fail`, or `clear` with `where`. A `where` that reads the "
+                "rows of a list needs `keep`, because the list does not name an absent parent.",
                 ("fail", "clear", "keep"),
                 required=False,
             ),
@@ -97,7 +95,13 @@ _NO_PARENT: Final = "`where` had no value, so nothing was deleted [skipped_repla
         ),
         across_failover="The database rolls back an unfinished replacement, and it is repeated.",
         example=Example(
-            config="{type: sql.replace, connection: warehouse, table: lines, where: {order: id}}",
+            config="""
+                type: sql.replace
+                connection: warehouse
+                table: lines
+                where: {order: id}
+                if_empty: keep
+            """,
             given=({"id": 7, "item": "pen"},),
             gives=(
                 (

@@ -804,8 +804,6 @@ class ProcessDefinition:
     write_order: WriteOrder = field(default_factory=WriteOrder, kw_only=True, compare=False)
     partial_writes: Mapping[str, str] = field(default_factory=dict, kw_only=True)
     """Why each step that would replace rows with a part of a list fails, in a stored version."""
-    empty_replacements: Mapping[str, str] = field(default_factory=dict, kw_only=True)
-    """The warning of each replacement for a run in which an empty list leaves its old rows."""
     row_shape: RowShape | None = field(default=None, kw_only=True)
     row_checks: Mapping[str, RowCheck] = field(default_factory=dict, kw_only=True, compare=False)
     approved_fields: Mapping[str, ApprovedFields] = field(

@@ -55,7 +55,6 @@ from molecule.definition.process.checks import (
     retry_checks,
     returned_file_checks,
     shared_file_checks,
-    skipped_replacements,
     source_version_checks,
     spread_checks,
     unused_lookups,
@@ -169,10 +168,9 @@ def parse_process(
 def _with_checked_writes(definition: ProcessDefinition, findings: Findings) -> ProcessDefinition:
     if partial_writes := partial_replacements.check(definition, findings):
         definition = replace(definition, partial_writes=partial_writes)
-    if warnings := skipped_replacements.check(definition, findings):
-        definition = replace(definition, empty_replacements=warnings)
     paged_sources.require_whole_lists(definition)
     replacement_checks.check_blocks(definition, findings)
+    replacement_checks.check_targets(definition, findings)
     source_version_checks.check(definition, findings)
     rejections.check(definition, findings)
     event_version_checks.check(definition, findings)

@@ -123,6 +123,10 @@ WARNING_CODES: Final = {
     "unchecked_response": (
         'delete the code, and set `error_if: "false"` if a response with `ok: false` is no error'
     ),
+    "skipped_replacement": (
+        "delete the code, and set `if_empty: keep` if a parent or a table without rows must keep "
+        "its old ones"
+    ),
     "uncleared_field": (
         "delete the code, and set `partial: true` on the mapping if an update must leave a field "
         "alone whose key the input lacks"

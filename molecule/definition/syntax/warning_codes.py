@@ -24,7 +24,6 @@ class WarningCode(StrEnum):
     SHARED_ONCE_PER = auto()
     SHARED_PREFIX = auto()
     SHARED_TABLE = auto()
-    SKIPPED_REPLACEMENT = auto()
     UNCHECKED_ROW_COUNT = auto()
     UNFINISHED_WRITES = auto()
 

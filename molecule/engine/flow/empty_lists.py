@@ -13,7 +13,6 @@ from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.data.lists.document_lists import DocumentList
 from molecule.definition.process.model import StepNode, WhenEmpty
 from molecule.engine.flow import selection, step_contexts
-from molecule.engine.flow.completeness import empty_replacements
 from molecule.engine.state.frames import Sequence
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document
@@ -40,18 +39,8 @@ def apply_when_empty(run: Run, sequence: Sequence) -> None:
             continue
         document = _placeholder(run, sequence, node)
         if selection.should_run(run, sequence, node, document) is not False:
-            _report_skipped(run, sequence, place)
             sequence.index, sequence.documents = place, DocumentList([document])
             return
-    _report_skipped(run, sequence, len(sequence.steps))
-
-
-def _report_skipped(run: Run, sequence: Sequence, stop: int) -> None:
-    def would_run(node: StepNode) -> bool:
-        return selection.should_run(run, sequence, node, _placeholder(run, sequence, node)) is True
-
-    if run.process.definition.empty_replacements:
-        empty_replacements.report_skipped(run, sequence.steps[sequence.index : stop], would_run)
 
 
 def _placeholder(run: Run, sequence: Sequence, node: StepNode) -> Document:

@@ -13,10 +13,10 @@ pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
 DEFAULT = "type: sql.replace"
 TRUST = f"{DEFAULT}, table_rules: trust"
 REPLACE, RELOAD = f"{DEFAULT}, table_rules: keep", "type: sql.write, mode: replace"
-SCOPED = f"{REPLACE}, where: {{n: n}}"
+SCOPED = f"{REPLACE}, where: {{n: n}}, if_empty: keep"
 each_way = pytest.mark.parametrize("way", [REPLACE, SCOPED, RELOAD])
 STRICT = f"{DEFAULT}, table_rules: strict"
-strictly = pytest.mark.parametrize("way", [STRICT, f"{STRICT}, where: {{n: n}}"])
+strictly = pytest.mark.parametrize("way", [STRICT, f"{STRICT}, where: {{n: n}}, if_empty: keep"])
 OLD = [(1, "a"), (2, "b"), (3, "c")]
 NEW = [{"id": id_, "n": 0, "s": s} for id_, s in [(1, "a"), (2, "x"), (4, "c")]]
 
@@ -66,7 +66,7 @@ async def test_the_rows_of_a_parent_keep_their_children_and_lose_omitted_values(
     await add_notes(db)
     await db.run("UPDATE t SET up = 9")
     given = [{"n": 0, "lines": NEW}, {"n": 5, "lines": []}]
-    assert await replace(db, f"{SCOPED}, children: lines", given) == ""
+    assert await replace(db, f"{REPLACE}, where: {{n: n}}, children: lines", given) == ""
     await assert_stored(db)
     assert await notes(db) == [1, 2]
 
@@ -359,7 +359,7 @@ async def test_children_that_another_writer_may_refill_need_a_choice(db, scope):
 async def test_the_children_of_other_parents_need_no_choice(db):
     await add_notes(db)
     await db.run("UPDATE t SET n = 1 WHERE id < 3")
-    assert await replace(db, f"{DEFAULT}, where: {{n: n}}", NEW[2:]) == ""
+    assert await replace(db, f"{DEFAULT}, where: {{n: n}}, if_empty: keep", NEW[2:]) == ""
     assert (await db.ids(), await notes(db)) == ([1, 2, 4], [1, 2])
 
 

@@ -85,7 +85,7 @@ async def test_on_error_cannot_leave_a_row_out(db, setting, ids):
         (", if_empty: keep", "COMPLETED", OLD),
         (", if_empty: clear", "COMPLETED", []),
         (", where: {id: '1'}", "COMPLETED", OLD[2:]),
-        (", where: {id: id}", "COMPLETED", OLD),
+        (", where: {id: id}, if_empty: keep", "COMPLETED", OLD),
     ],
 )
 async def test_an_empty_list(db, setting, state, left):
@@ -107,7 +107,7 @@ async def test_a_list_that_has_lost_a_row_needs_consent(db, handling):
 
 async def test_the_rows_of_a_parent_may_be_anywhere_in_a_long_list(db):
     given = [{"id": 1 + n % 2, "n": n} for n in range(1_300)]
-    await db.load(f"{REPLACE}, where: {{id: id}}", given, limits=BATCHES).outcome()
+    await db.load(f"{REPLACE}, where: {{id: id}}, if_empty: keep", given, limits=BATCHES).outcome()
     assert await stored(db) == sorted([*OLD[3:], *(tuple(row.values()) for row in given)])
 
 
@@ -129,13 +129,16 @@ async def test_a_loop_must_not_divide_the_rows(db):
     loop = "{id: all, type: foreach, steps: [{REPLACE%s}]}"
     assert "other iterations" in (await with_input(db, loop % "", *rows(count=2)).outcome()).error
     with pytest.raises(AssertionError, match="divides its rows"):
-        with_input(db, loop % ", where: {id: id}")
+        with_input(db, loop % ", where: {id: id}, if_empty: keep")
     assert await stored(db) == OLD
 
 
 @pytest.mark.parametrize(
     ("setting", "error"),
-    [("{id: '1'}", "the row has 0"), ("{id: id, typo: n}, new_columns: ignore", "no such column")],
+    [
+        ("{id: '1'}", "the row has 0"),
+        ("{id: id, typo: n}, new_columns: ignore, if_empty: keep", "no such column"),
+    ],
 )
 async def test_the_rows_of_other_parents_are_never_touched(db, setting, error):
     assert error in (await db.load(f"{REPLACE}, where: {setting}", rows(count=2)).outcome()).error

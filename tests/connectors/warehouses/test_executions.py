@@ -184,8 +184,7 @@ REPLACE = write("mode: replace")
 @pytest.mark.parametrize(
     "steps",
     [
-        *((BROKEN_READ % one, REPLACE) for one in ("dead_letter", "continue", "drop")),
-        (retrying(BROKEN_READ % "fail"), REPLACE),
+        *((BROKEN_READ % one, REPLACE) for one in ("dead_letter", "drop")),
         (READ, "{id: r, type: raise, code: bad, when: n = '5', on_error: dead_letter}", REPLACE),
         (READ, f"{{id: loop, type: foreach, size: 15, steps: [{REPLACE}]}}"),
     ],
@@ -194,6 +193,12 @@ async def test_a_replacement_that_lacks_rows_leaves_the_table(lake, steps):
     lake["t"].content = pa.table({"n": [99]})
     await lake.load(*steps).outcome()
     assert lake.numbers() == [99]
+
+
+@pytest.mark.parametrize("read", [BROKEN_READ % "continue", retrying(BROKEN_READ % "fail")])
+def test_a_replacement_after_a_read_that_may_be_skipped_is_refused(lake, read):
+    with pytest.raises(AssertionError, match="handles a failed read"):
+        lake.load(read, REPLACE)
 
 
 async def test_an_empty_source_empties_every_replaced_table(lake):

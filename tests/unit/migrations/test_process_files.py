@@ -309,6 +309,8 @@ PARTS, REPLACES = {"accept_warnings": ["partial_replacement"]}, {"if_incomplete"
 CHANGES = {"id": "new", "type": "diff", "by": "id"}
 STAGE = {"id": "stage", "type": "sql.replace", "connection": "db", "table": "t"}
 CLEAR = {"id": "clear", "type": "sql.execute", "connection": "db", "write_kind": "clear"}
+SKIPS = {"accept_warnings": ["skipped_replacement"]}
+BY_DAY, TODAY = (STAGE | {"where": {"day": one}} for one in ("day", "$trigger.date"))
 FILL = STAGE | {"type": "sql.insert"}
 KEEPS, PARTIAL, VALUES = (
     {"accept_warnings": ["uncleared_field"]},
@@ -333,6 +335,7 @@ KEEPS, PARTIAL, VALUES = (
         ({**PARTS, "steps": [STAGE, CLEAR]}, {"steps": [STAGE | REPLACES, CLEAR]}),
         ({"steps": [CLEAR, CHANGES, FILL | PARTS]}, {"steps": [CLEAR | REPLACES, CHANGES, FILL]}),
         ({"steps": [STAGE | PARTS]}, {"steps": [STAGE]}),
+        ({**SKIPS, "steps": [BY_DAY, TODAY]}, {"steps": [BY_DAY | {"if_empty": "keep"}, TODAY]}),
         (
             {"steps": [{"id": "t", "type": "try", "accept_warnings": ["shared_catch"]}]},
             {"steps": [{"id": "t", "type": "try", "each": False}]},

@@ -74,6 +74,12 @@ _FIELDS: Final = {
         ("add", "fail", "ignore"),
         default="add",
     ),
+    "if_empty": Field.choice(
+        "With `mode: replace` and a `table` that reads the rows: confirms that the tables which "
+        "no row names `keep` their old rows.",
+        ("keep",),
+        required=False,
+    ).added_in("0.9.0"),
     IF_INCOMPLETE: IF_INCOMPLETE_FIELD.added_in("0.9.0"),
     **CONVERSION_FIELDS,
 }
@@ -113,6 +119,10 @@ class Write(TableStep, Capabilities):
         if self._table is not None and isinstance(self._table.shape, StringTemplate):
             parts = self._table.shape.parts
             reads_rows = not all(isinstance(one, str) or one.is_constant for one in parts)
+        if config.has("if_empty") and not (reads_rows and mode is WriteMode.REPLACE):
+            raise InvalidConfig(
+                "if_empty: applies only with `mode: replace` and a `table` that reads the rows"
+            )
         self.conversions = Conversions.of(config)
         self._settings = WriteSettings(
             self.table_name,

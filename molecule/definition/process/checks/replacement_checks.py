@@ -1,9 +1,10 @@
-"""Check that no block divides the rows of a replacement, or skips it if there are none."""
+"""Check that a replacement knows its target without rows, and that no block divides or skips it."""
 
 from collections.abc import Iterator, Sequence
 
+from molecule.component.data_flow import Records
 from molecule.definition.analysis import step_roles
-from molecule.definition.process.checks.partial_replacements import WHOLE_PARENTS
+from molecule.definition.process.checks.partial_replacements import WHOLE_PARENTS, position_of
 from molecule.definition.process.model import (
     OutputMode,
     ProcessDefinition,
@@ -11,6 +12,7 @@ from molecule.definition.process.model import (
     WhenEmpty,
 )
 from molecule.definition.syntax.findings import Findings
+from molecule.model.effect import WriteKind
 
 
 def check_blocks(definition: ProcessDefinition, findings: Findings) -> None:
@@ -40,6 +42,43 @@ def check_blocks(definition: ProcessDefinition, findings: Findings) -> None:
                 "move the read and the steps after it into the block, or set `when_empty: fail` "
                 f"on {block.path}",
             )
+
+
+def check_targets(definition: ProcessDefinition, findings: Findings) -> None:
+    """Refuse a replacement whose target is named by the rows of a list, which may lack one."""
+    for step in definition.all_steps():
+        if not (step.joins_rows and step.writes.kind is WriteKind.REPLACE):
+            continue
+        is_confirmed = step.config.has("if_empty") and step.config.text("if_empty") == "keep"
+        if is_confirmed or not (_is_named_by_rows(step) and _follows_list(definition, step)):
+            continue
+        if step_roles.needs_all_rows(step):
+            what = "`where` reads the rows, so a parent that has no rows left keeps its old ones"
+            hint = (
+                "take `where` from a variable, `$trigger` or `$parent`, or use `children` if each "
+                "document is a parent"
+            )
+        else:
+            what = "`table` reads the rows, so a table that has no rows left keeps its old ones"
+            hint = "take the name from a variable or `$trigger`"
+        hint += "; if the old rows should stay, add `if_empty: keep`"
+        findings.add(position_of(definition, step), step.path, what, hint)
+
+
+def _is_named_by_rows(step: StepNode) -> bool:
+    if not step_roles.needs_all_rows(step):
+        return not step.capabilities.runs_when_empty
+    where = step.config.expressions("where").items.values() if step.config.has("where") else ()
+    return any(not one.is_constant or "properties" in one.program.names for one in where)
+
+
+def _follows_list(definition: ProcessDefinition, step: StepNode) -> bool:
+    """Return False if the step gets only the trigger's one record, which names its own target."""
+    return step_roles.may_start_with_many(definition.trigger) or any(
+        step_roles.splits(one) or one.data_flow.is_list or one.data_flow.records is Records.UNKNOWN
+        for one in step_roles.before(definition.steps, step.path)
+        if one.output.mode is OutputMode.REPLACE and not one.paths
+    )
 
 
 def _always_reaches(block: StepNode, step: StepNode) -> bool:

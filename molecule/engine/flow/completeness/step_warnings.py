@@ -11,7 +11,6 @@ VALUE_NOT_STORED: Final = f" [{WarningCode.VALUE_NOT_STORED}]"
 UNMATCHED_KEYS: Final = f" [{WarningCode.UNMATCHED_KEYS}]"
 UNFINISHED_WRITES: Final = f" [{WarningCode.UNFINISHED_WRITES}]"
 VARYING_RESULT: Final = f" [{WarningCode.VARYING_RESULT}]"
-SKIPPED_REPLACEMENT: Final = f" [{WarningCode.SKIPPED_REPLACEMENT}]"
 _WARNINGS_MAX: Final = 5
 """The number of different warnings for one step, whose documents may each lose another field."""
 

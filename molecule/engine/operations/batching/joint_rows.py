@@ -17,7 +17,6 @@ from molecule.definition.analysis import step_roles
 from molecule.definition.process.model import OnError, StepNode
 from molecule.engine.accounting import failures as failure_accounting
 from molecule.engine.flow import list_keys, step_contexts, step_outcomes
-from molecule.engine.flow.completeness import empty_replacements, step_warnings
 from molecule.engine.flow.failures import body_retries, error_catching
 from molecule.engine.operations import operation_progress, request_accounting
 from molecule.engine.protocol.instructions import JointList
@@ -98,8 +97,6 @@ def finish(run: Run, frame: Effects, reply: JointReply) -> None:
     items = sequence.documents.items[frame.next :]
     positions = sorted({*reply.refused, *reply.members})
     outputs: list[Document] = []
-    if step_warnings.SKIPPED_REPLACEMENT in reply.detail:
-        empty_replacements.report(run, node)
     if _is_placeholder(node, items[0]):
         request_accounting.count(run, frame, "received", -1)
         outputs, items = [] if node.capabilities.runs_when_empty else items, []

@@ -27,7 +27,7 @@ STATEMENT |= {"statement": "REPLACE INTO t VALUES (:id, :n, :s)", "record_key": 
 STATEMENT |= {"parameters": {x: x for x in ("id", "n", "s")}, "source_version": "n"}
 PUT = {"id": "write", "type": "http.request", "connection": "api", "method": "PUT"}
 PUT |= {"path": "/orders/${id}", "source_version": "n"}
-REPLACE = TABLE | {"type": "sql.replace", "where": {"id": "id"}}
+REPLACE = TABLE | {"type": "sql.replace", "where": {"id": "id"}, "if_empty": "keep"}
 WRITES = {"upsert": UPSERT, "statement": STATEMENT, "put": PUT, "replace": REPLACE}
 every_write = pytest.mark.parametrize("write", WRITES.values(), ids=WRITES)
 
