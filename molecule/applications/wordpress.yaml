@@ -12,12 +12,12 @@ application:
     - Write `title`, `content` and `excerpt` as strings. Read them as `title.raw` for the stored text, or as `title.rendered` for HTML.
     - WordPress ignores null in most fields, so the profile writes an empty string, an empty list or 0 instead, and reads those as null. For other fields, write the empty value yourself.
     - Use `date_gmt` and `modified_gmt`, which the profile outputs in UTC with a `Z`. The fields `date` and `modified` hold the site's local time without an offset.
-    - A date cannot be cleared. If `date` or `date_gmt` is null, a new post, page or comment gets the current time. An update keeps the stored date, and warns with `value_not_stored`. To avoid the warning, leave the field out.
-    - "WordPress schedules a post or page that has `status: publish` and a future date, and stores its status as `future`. The write then warns with `value_not_stored`, although no permission is missing. To avoid the warning, write `future` for a future date, as in `status: \"${$toMillis(launch) > $millis() ? 'future' : 'publish'}\"`."
+    - A date cannot be cleared. If `date` or `date_gmt` is null, a new post, page or comment gets the current time. An update keeps the stored date and then fails, so leave the field out.
+    - "WordPress schedules a post or page that has `status: publish` and a future date, and stores its status as `future`."
     - WordPress stores the names of categories, tags, users and comment authors as HTML, such as `R&amp;D`. Steps and syncs convert them, so you write, find and read `R&D`. Titles, contents and descriptions can hold markup, and are not converted.
     - "Most filters by ID, slug or status take a list, as in `categories: [2, 3]`, which selects the posts in either category."
     - Categories with different parents can have the same name.
-    - WordPress rewrites a slug, so `Item 1 Größe` is stored as `item-1-grose`, and a slug that is taken gets a suffix such as `-2`. The write then warns with `value_not_stored`, and a `find` by the original value finds nothing. To find or match records by slug, use unique slugs that have only `a` to `z`, digits and single hyphens, such as `item-${id}`. Otherwise store the record's `id` in your source, and use `get`.
+    - WordPress rewrites a slug, so `Item 1 Größe` is stored as `item-1-grose`, and a slug that is taken gets a suffix such as `-2`. The step then fails, unless it has `check_values: false`, and a `find` by the original value finds nothing. To find or match records by slug, use unique slugs that have only `a` to `z`, digits and single hyphens, such as `item-${id}`. Otherwise store the record's `id` in your source, and use `get`.
     - A post in the trash counts as missing, so an update fails. To restore it, set its `status` with `http.request`.
     - A new post or page is a draft unless you set `status` to `publish`.
     - Lists include drafts, private posts and comments that await approval. They leave out the trash and spam.
@@ -62,7 +62,7 @@ records:
     update:
       body: >-
         ${$merge([{}, $sift(values, function($value, $name) { $value != null or $not($name in ["date", "date_gmt"]) })])}
-    read_as: {title: title.raw, content: content.raw, excerpt: excerpt.raw}
+    read_as: {title: title.raw, content: content.raw, excerpt: excerpt.raw, status: false}
     fields:
       id: {type: integer, read_only: true}
       title: {type: any, empty: ""}
@@ -91,7 +91,7 @@ records:
     update:
       body: >-
         ${$merge([{}, $sift(values, function($value, $name) { $value != null or $not($name in ["date", "date_gmt"]) })])}
-    read_as: {title: title.raw, content: content.raw, excerpt: excerpt.raw}
+    read_as: {title: title.raw, content: content.raw, excerpt: excerpt.raw, status: false}
     fields:
       id: {type: integer, read_only: true}
       title: {type: any, empty: ""}

@@ -50,6 +50,7 @@ _HELD_CODE: Final = "multiplied_rows"
 """Accepting it stated that a read must repeat. Only a new `foreach` can keep that result."""
 _WRITES: Final = re.compile(r"sql\.(call|execute|insert)|.+\.(create|update|upsert)")
 _UPDATES: Final = re.compile(r".+\.(update|upsert)|salesforce\.bulk")
+_RECORD_WRITES: Final = re.compile(r"[^.]+\.[^.]+\.(create|update)")
 _MAPPING_UPDATES: Final = (
     "sql.upsert",
     "hubspot.upsert",
@@ -326,6 +327,8 @@ def _keep_accepted_responses(editor: _Editor, root: YamlNode) -> None:
                 editor.set(part, ("atomic",), value=True)
         elif part.type == "http.request" and "unchecked_response" in codes:
             editor.set(part, ("error_if",), "false")
+        elif _RECORD_WRITES.fullmatch(part.type) and "value_not_stored" in codes:
+            editor.set(part, ("check_values",), value=False)
 
 
 def _keep_discarding_results(editor: _Editor, root: YamlNode) -> None:

@@ -101,7 +101,9 @@ class WriteKind(StrEnum):
 
 
 PARTLY_REFUSED: Final = "partly_refused"
-PARTIAL_CODES: Final = frozenset({"partly_applied", PARTLY_REFUSED})
+PARTLY_CREATED: Final = "partly_created"
+"""An idempotent step has created a record with other values, and a new key would double it."""
+PARTIAL_CODES: Final = frozenset({"partly_applied", PARTLY_REFUSED, PARTLY_CREATED})
 """The error codes of requests that the target may have carried out in part."""
 
 

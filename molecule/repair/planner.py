@@ -26,13 +26,8 @@ _CHANGED_SOURCE: Final = Objection(
     advice="restore the source and use `execution retry`, or use --dismiss once a later run has "
     "delivered the rows",
 )
-_PARTLY_REFUSED: Final = (
-    "`error_if` has failed a request of several items, and the target may have accepted some from"
-)
-_CHECK_ITEMS: Final = (
-    "check the target, and if it has some, submit the others as a new input and use `molecule "
-    "repair --dismiss`; with `item_errors`, only refused items are sent again"
-)
+_PARTLY_REFUSED: Final = "the target may have written a part of the failed request of"
+_CHECK_ITEMS: Final = "check the target, add what it lacks, and use `molecule repair --dismiss`"
 _OVERTAKEN: Final = (
     "a step's own code may mix the old input into the new read, so the values of a later run "
     "would stay in"

@@ -51,35 +51,37 @@ async def test_redmine_searches_for_text(profile):
     assert found["title"].endswith("Oil pump")
 
 
-async def warnings_of(profile, operation, values, **settings):
-    load = profile.load([profile.step(operation, output="replace", **settings)], values)
-    outcome = await load.outcome()
-    assert outcome.state == "COMPLETED", outcome.error
-    return outcome.values[0], load.warnings
+async def error_of(profile, operation, values, **settings):
+    outcome = await profile.load([profile.step(operation, **settings)], values).outcome()
+    assert outcome.state == "FAILED"
+    return outcome.error
+
+
+async def created(profile, record, values):
+    (new,) = await profile.run(f"{record}.create", values, output="replace")
+    return new
 
 
 @pytest.mark.parametrize("name", [case("redmine")])
-async def test_redmine_ignores_a_status_and_the_step_warns(profile):
+async def test_redmine_ignores_a_status_and_the_step_fails(profile):
     values = {"project_id": "main", "subject": " Oil pump", "estimated_hours": "1:30"}
-    issue, warnings = await warnings_of(profile, "issues.create", values | {"status_id": 999})
-    assert "changed `status_id`;" in warnings
-    target = {"record_id": issue["id"]}
-    values = {"status_id": 999, "notes": "Done", "subject": "Oil it"}
-    assert (
-        "changed `status_id`;" in (await warnings_of(profile, "issues.update", values, **target))[1]
+    assert "changed `status_id`;" in await error_of(
+        profile, "issues.create", values | {"status_id": 999}
     )
+    target = {"record_id": (await created(profile, "issues", values))["id"]}
+    values = {"status_id": 999, "notes": "Done", "subject": "Oil it"}
+    assert "changed `status_id`;" in await error_of(profile, "issues.update", values, **target)
     await profile.run("issues.update", {"status_id": 2, "assigned_to_id": None}, **target)
     (stored,) = await profile.run("issues.get", **target)
     assert (stored["status"]["id"], stored["subject"]) == (2, "Oil it")
 
 
 @pytest.mark.parametrize("name", [case("wordpress")])
-async def test_wordpress_changes_a_slug_and_the_step_warns(profile):
+async def test_wordpress_changes_a_slug_and_the_step_fails(profile):
     values = {"title": 'Tom\'s "A" & B...', "content": "a -- b", "slug": "it", "status": "publish"}
     await profile.run("posts.create", values)
-    post, warnings = await warnings_of(profile, "posts.create", values)
-    assert post["slug"] == "it-2"
-    assert "changed `slug`;" in warnings
+    assert "changed `slug`;" in await error_of(profile, "posts.create", values)
+    assert "it-2" in [one["slug"] for one in await profile.peer.stored("posts")]
 
 
 @pytest.mark.parametrize("name", [case("wordpress")])
@@ -94,8 +96,8 @@ async def test_wordpress_keeps_a_date_that_is_written_as_null(profile):
         for field in ("date", "date_gmt"):
             for others in ({"content": field}, {}):
                 change = {field: None, **others}
-                _, warnings = await warnings_of(profile, f"{record}.update", change, **target)
-                assert f"changed `{field}`;" in warnings
+                error = await error_of(profile, f"{record}.update", change, **target)
+                assert f"changed `{field}`;" in error
                 (stored,) = await profile.run(f"{record}.get", **target)
                 assert (stored["date_gmt"], stored["content"]["raw"]) == (date, field), record
         await profile.run(f"{record}.update", {"date_gmt": "2021-01-01T00:00:00"}, **target)
@@ -127,9 +129,7 @@ async def test_wordpress_times_keep_their_instant(profile, monkeypatch, tmp_path
 @pytest.mark.parametrize("name", [case("wordpress")])
 async def test_wordpress_schedules_a_post_with_a_future_date(profile):
     values = {"title": "Soon", "status": "publish", "date_gmt": "2099-01-01T00:00:00"}
-    post, warnings = await warnings_of(profile, "posts.create", values)
-    assert post["status"] == "future"
-    assert "changed `status`;" in warnings
+    assert (await created(profile, "posts", values))["status"] == "future"
     status = "${$toMillis(launch) > $millis() ? 'future' : 'publish'}"
     values |= {"status": status, "date_gmt": "${launch}"}
     for year, expected in ((2099, "future"), (2020, "publish")):
@@ -144,7 +144,7 @@ async def test_wordpress_schedules_a_post_with_a_future_date(profile):
 async def test_wordpress_finds_a_term_by_its_exact_name(profile, record):
     names = ["Tea", "Tea cups", "R&D", "R&D labs", "> 5", "Tom's", '"A"  b', "100% _", "Grün", "0"]
     names += ["Q&A <new>", "R&amp;D"]
-    terms = {x: (await warnings_of(profile, f"{record}.create", {"name": x}))[0] for x in names}
+    terms = {x: await created(profile, record, {"name": x}) for x in names}
     for text, term in terms.items():
         assert term["name"].split() == text.split()
         for match in ({"name": text}, {"slug": term["slug"]}):
@@ -193,11 +193,11 @@ async def test_wordpress_syncs_an_escaped_name(
 
 
 @pytest.mark.parametrize("name", [case("redmine")])
-async def test_redmine_warns_only_for_a_changed_read_only_field(profile):
-    new, _ = await warnings_of(profile, "issues.create", {"project_id": 1, "subject": "Pump"})
+async def test_redmine_fails_only_for_a_changed_read_only_field(profile):
+    new = await created(profile, "issues", {"project_id": 1, "subject": "Pump"})
     target = {"record_id": new["id"]}
-    _, warnings = await warnings_of(profile, "issues.update", {"status": {"id": 5}}, **target)
-    assert "`status` is read-only" in warnings
+    error = await error_of(profile, "issues.update", {"status": {"id": 5}}, **target)
+    assert "`status` is read-only" in error
     (issue,) = await profile.run("issues.get", **target)
     await profile.run("issues.update", issue | {"status_id": 5}, **target)
     assert (await profile.run("issues.get", **target))[0]["status"]["id"] == 5

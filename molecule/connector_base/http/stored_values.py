@@ -1,17 +1,33 @@
-"""Name the fields of a write that the application has ignored or changed. This does no I/O."""
+"""Fail a write of which the application has ignored or changed a value. This does no I/O."""
 
 from collections.abc import Collection, Iterator, Mapping
+from dataclasses import replace
 from typing import Any, Final
 
+from molecule.component.config import Config
+from molecule.component.contract import FailedRecord, Reply
 from molecule.component.conversions.declared_values import DeclaredValues
 from molecule.component.conversions.exact_numbers import decimal_of
-from molecule.component.imported_api import Declared
+from molecule.component.imported_api import ApiOperation, Declared
+from molecule.component.spec import Field
 from molecule.component.sync.differences import Difference, difference
 from molecule.component.sync.values import instant_of, is_empty
+from molecule.model.effect import PARTLY_CREATED, ErrorClass
+from molecule.model.errors import StepError
 
-_MARK: Final = " [value_not_stored]"
-UNCHECKED: Final = f"; warning: the record cannot be read back, so its values are unchecked{_MARK}"
+FIELDS: Final = {
+    "check_values": Field.boolean(
+        "Fail if the application has ignored or changed one of the values.", default=True
+    ).added_in("0.9.0")
+}
+UNCHECKED: Final = "; warning: the record cannot be read back, so its values are unchecked"
 _NAMES_MAX: Final = 5
+
+
+def is_checked(operation: ApiOperation, config: Config) -> bool:
+    """Return a step's `check_values`, unless the record type has a parameter of that name."""
+    is_setting = "check_values" in config and "check_values" not in operation.inputs
+    return not is_setting or config.boolean("check_values")
 
 
 class StoredValues:
@@ -22,11 +38,13 @@ class StoredValues:
         declared: Declared,
         *,
         is_create: bool,
+        is_checked: bool = True,
         version: str | None = None,
         assigned: Collection[str | None] = (),
     ) -> None:
         """Take the ID and the change time as `assigned`, because they are not meant as changes."""
         self._is_create, self._read_as = is_create, declared.read_as
+        self.is_checked = is_checked
         self._types = DeclaredValues(declared.fields)
         excluded = {version, *(name for name, path in self._read_as.items() if path is False)}
         read_only = {name: one for name, one in declared.fields.items() if one.get("read_only")}
@@ -42,18 +60,21 @@ class StoredValues:
 
         Only the record before the write shows that, because the write may recalculate a total.
         """
-        return not self._is_create and any(_lookup(sent, name)[0] for name in self._read_only)
+        is_compared = self.is_checked and not self._is_create
+        return is_compared and any(_lookup(sent, name)[0] for name in self._read_only)
 
-    def warning(
+    def problem(
         self,
         sent: Mapping[str, Any],
         record: Mapping[str, Any] | None,
         former: Mapping[str, Any] | None = None,
     ) -> str:
-        """Return the text to append to a reply's detail. It has no values, which may be secret.
+        """Return what was not stored, or an empty string. It has no values, which may be secret.
 
         `record` and `former` are the record after and before the write, or None if it is unknown.
         """
+        if not self.is_checked:
+            return ""
         sent = self._types.decoded(sent)
         record, former = self._types.read(record), self._types.read(former)
         read_only = list(self._ignored(sent, [one for one in (former, record) if one is not None]))
@@ -66,7 +87,22 @@ class StoredValues:
         advice = "check the value and the permissions of the connection's user"
         if read_only:
             advice = f"`{read_only[0]}` is read-only, so remove it or write another field"
-        return f"; warning: the application has ignored or changed {listed}; {advice}{_MARK}"
+        advice += ", or set `check_values: false`"
+        return f"the application has ignored or changed {listed}; {advice}"
+
+    def failed(self, reply: Reply, problem: str, record_id: Any, *, is_once: bool) -> Reply:
+        """Raise the error for a `problem`, or return a reply with the record as a dead letter."""
+        if not self._is_create:
+            code = "partly_applied" if is_once else "not_stored"
+            message = f"record {record_id} was updated, but {problem}"
+            raise StepError(message, error_class=ErrorClass.DATA, error_code=code)
+        message = f"record {record_id} was created, so do not repeat this step, but {problem}"
+        if is_once:
+            raise StepError(message, error_class=ErrorClass.DATA, error_code="partly_applied")
+        # Only the application's short-lived idempotency key protects this step. If later steps did
+        # not mark the record, each later run could create it again.
+        failure = FailedRecord(0, reply.values[0], PARTLY_CREATED, message)
+        return replace(reply, failed_records=(failure,))
 
     def _ignored(
         self, sent: Mapping[str, Any], records: Collection[Mapping[str, Any]]
@@ -101,6 +137,8 @@ class StoredValues:
     def _is_kept(self, sent: Any, shown: Any, name: str) -> bool:
         if difference(sent, shown) is not Difference.SIGNIFICANT:
             return True
+        if isinstance(sent, str) and isinstance(shown, str) and _is_recased(sent, shown):
+            return True
         if isinstance(sent, dict) and isinstance(shown, dict):
             return not any(self._differing(sent, shown, f"{name}."))
         if isinstance(sent, list) and isinstance(shown, list):
@@ -111,6 +149,10 @@ class StoredValues:
         if isinstance(sent, dict) and all(map(is_empty, sent.values())):
             return True
         return _is_other_form(sent, shown)
+
+
+def _is_recased(sent: str, shown: str) -> bool:
+    return sent.casefold().split() == shown.casefold().split()
 
 
 def _is_other_form(sent: Any, shown: Any) -> bool:

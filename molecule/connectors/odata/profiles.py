@@ -15,7 +15,7 @@ from molecule.component.imported_api import RECORD, ApiOperation, Declared
 from molecule.component.registry import Component, profile_protocol
 from molecule.component.spec import Field, Spec
 from molecule.component.writes import Writes
-from molecule.connector_base.http import empty_filters, profile_templates
+from molecule.connector_base.http import empty_filters, profile_templates, stored_values
 from molecule.connector_base.http.profile_records import (
     CHANGES,
     OPTIONAL,
@@ -25,7 +25,7 @@ from molecule.connector_base.http.profile_records import (
     cursor_settings,
     selected_fields,
 )
-from molecule.connector_base.http.stored_values import StoredValues
+from molecule.connector_base.http.stored_values import StoredValues, is_checked
 from molecule.connector_base.support import saved_cursors
 from molecule.connectors.odata import urls
 from molecule.connectors.odata.incremental import IncrementalQuery
@@ -37,7 +37,7 @@ from molecule.connectors.odata.values import decimal_paths
 from molecule.expression.names import Names
 from molecule.expression.template import Template, tagged_value
 from molecule.model.document import Document
-from molecule.model.effect import ErrorClass
+from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.naming.ids import EffectKey
 
@@ -82,6 +82,7 @@ class ODataProfiles:
         fields = {name: generic.fields[name] for name in _OPTIONS.get(action, ())}
         fields |= {"optional": OPTIONAL} if action == "get" else {}
         fields |= {"pages_max": PAGES_MAX} if action in ("list", "find") else {}
+        fields |= stored_values.FIELDS if action in ("create", "update") else {}
         fields |= CHANGES if action == "list" else {}
         fields |= empty_filters.setting(operation, has_filters=action in ("list", "find"))
         if _generic(operation).type == "odata.query" and "rows" not in operation.inputs:
@@ -142,6 +143,7 @@ class _RecordStep:
         self._stored = StoredValues(
             declared,
             is_create=operation.binding["action"] == "create",
+            is_checked=is_checked(operation, config),
             assigned=(*self._key_names, self._changed),
         )
         own = (name for name, one in declared.fields.items() if has_own_type(one))
@@ -213,7 +215,12 @@ class _RecordStep:
             # The response to a write may be empty, which says nothing about the fields.
             is_record = is_record and _has_key(reply, self._key_names)
             record = reply.values[0] if is_record and reply.values else None
-            reply = replace(reply, detail=reply.detail + self._stored.warning(sent, record, former))
+            if problem := self._stored.problem(sent, record, former):
+                key = (
+                    ", ".join(str(record[x]) for x in self._key_names) if record else request.target
+                )
+                is_once = call.is_once or self.effect is Effect.ONCE
+                reply = self._stored.failed(reply, problem, key, is_once=is_once)
         if not is_record:
             return reply
         options = [("select", self._select), *request.body.get("options", {}).items()]

@@ -131,6 +131,9 @@ WARNING_CODES: Final = {
         "delete the code, and set `partial: true` on the mapping if an update must leave a field "
         "alone whose key the input lacks"
     ),
+    "value_not_stored": (
+        "delete the code, and set `check_values: false` if the application may change a value"
+    ),
     "undeclared_delete": "delete the code, and set `write_kind` on the statement",
 }
 """The upgrade step for each removed code of `accept_warnings`."""

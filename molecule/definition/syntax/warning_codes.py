@@ -33,5 +33,4 @@ class WarningCode(StrEnum):
     REPEATED_COLUMN = auto()
     STALE_RECORD = auto()
     UNMATCHED_KEYS = auto()
-    VALUE_NOT_STORED = auto()
     VARYING_RESULT = auto()

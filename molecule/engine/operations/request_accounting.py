@@ -31,7 +31,7 @@ def on_reply(run: Run, frame: Effects, reply: Reply) -> None:
     documents = frame.sequence.documents.items
     if frame.node.capabilities.find_doubts is not None:
         reply_inspection.inspect(run, frame.node, frame.request, reply)
-    for mark in (step_warnings.VALUE_NOT_STORED, step_warnings.UNFINISHED_WRITES):
+    for mark in (step_warnings.UNFINISHED_WRITES,):
         if mark in reply.detail:
             step_warnings.report(run, frame.node, reply.detail, mark)
     if frame.node.path in run.process.definition.progress.receivers:

@@ -345,6 +345,10 @@ KEEPS, PARTIAL, VALUES = (
             {"steps": [{"id": "a", "type": "sql.insert"}]},
         ),
         (
+            {"accept_warnings": ["value_not_stored"], "steps": [{"type": "erp.items.create"}]},
+            {"steps": [{"type": "erp.items.create", "check_values": False}]},
+        ),
+        (
             {"accept_warnings": ["unchecked_response"], "steps": [POST]},
             {"steps": [POST | {"error_if": "false"}]},
         ),

@@ -11,7 +11,7 @@ from molecule.component.conversions.filter_values import ListStyles
 from molecule.component.imported_api import RECORD, ApiOperation, Declared
 from molecule.component.registry import profile_protocol, spec_of
 from molecule.component.spec import Field, Spec
-from molecule.connector_base.http import empty_filters, profile_templates
+from molecule.connector_base.http import empty_filters, profile_templates, stored_values
 from molecule.connector_base.http.profile_records import CHANGES, OPTIONAL, PAGES_MAX
 from molecule.connector_base.http.responses import body_errors
 from molecule.connectors.http.paginate import HttpPaginate
@@ -78,6 +78,7 @@ class HttpProfiles:
         action = operation.binding.get("action", "")
         is_paged = action in ("list", "find") or "by" in operation.binding
         options = _OPTIONS.get(action, _PAGED if is_paged else {})
+        options = stored_values.FIELDS if action in ("create", "update") else options
         options = {**options, **empty_filters.setting(operation, has_filters=is_paged)}
         return replace(
             spec_of(HttpPaginate if is_paged else HttpRequest),

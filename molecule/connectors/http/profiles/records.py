@@ -30,7 +30,7 @@ from molecule.connector_base.http.profile_records import (
     counted,
     selected_fields,
 )
-from molecule.connector_base.http.stored_values import UNCHECKED, StoredValues
+from molecule.connector_base.http.stored_values import UNCHECKED, StoredValues, is_checked
 from molecule.connectors.http.profiles.requests import step_config, with_key
 from molecule.connectors.http.request import HttpRequest
 from molecule.connectors.http.sync.endpoint import GONE, Endpoint, Message, encoded
@@ -183,6 +183,7 @@ class RecordWrite(_RecordStep, standard=True):
         self._stored = StoredValues(
             declared,
             is_create=is_create,
+            is_checked=is_checked(operation, config),
             version=self._version,
             assigned=(self._write.id_field, side.optional_text("changed")),
         )
@@ -288,14 +289,19 @@ class RecordWrite(_RecordStep, standard=True):
                 raise result.error
             return await self._after_conflict(client, request, call)
         stored = result if isinstance(result, SyncRecord) else None
-        reads_back = stored is None and self._reads_back and "values" in inputs
+        reads_back = (
+            stored is None and self._reads_back and self._stored.is_checked and "values" in inputs
+        )
         if reads_back:
             stored = await self._read_back(client, request, call, result, read_until)
         after, before = (one.values if one else None for one in (stored, record))
-        warning = self._stored.warning(inputs.get("values") or {}, after, before)
-        if reads_back and stored is None and not warning:
-            warning = UNCHECKED
-        return self._reply(request, result, f"{self._kind.value}d{warning}")
+        warning = UNCHECKED if reads_back and stored is None else ""
+        reply = self._reply(request, result, f"{self._kind.value}d{warning}")
+        if problem := self._stored.problem(inputs.get("values") or {}, after, before):
+            is_once = call.is_once or self.effect is Effect.ONCE
+            record_id = stored.id if stored else _id_of(request, result)
+            return self._stored.failed(reply, problem, record_id, is_once=is_once)
+        return reply
 
     async def _read_back(
         self, client: Http, request: Request, call: CallContext, result: WriteResult, until: float

@@ -7,7 +7,6 @@ from molecule.definition.syntax.warning_codes import WarningCode
 from molecule.engine.state.run_state import Run
 from molecule.model.records import field_counts
 
-VALUE_NOT_STORED: Final = f" [{WarningCode.VALUE_NOT_STORED}]"
 UNMATCHED_KEYS: Final = f" [{WarningCode.UNMATCHED_KEYS}]"
 UNFINISHED_WRITES: Final = f" [{WarningCode.UNFINISHED_WRITES}]"
 VARYING_RESULT: Final = f" [{WarningCode.VARYING_RESULT}]"

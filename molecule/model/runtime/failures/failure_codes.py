@@ -442,9 +442,17 @@ EXPLANATIONS: Final[Mapping[str, tuple[str, str]]] = {
         "the record has changed since the version that the write expects",
         "read the record again, and write with its current version",
     ),
+    "not_stored": (
+        "the application accepted an update, but ignored or changed one of its values",
+        "correct the value or the user's permissions, or set `check_values: false`",
+    ),
     "partly_applied": (
-        "the server refused part of a batch, GraphQL mutation or two-step write, and ran the rest",
+        "the server refused a value or part of a batch, mutation or write, and ran the rest",
         "send only the failed part as a new input, because a repair would repeat the whole request",
+    ),
+    "partly_created": (
+        "the application created the record, but ignored or changed one of its values",
+        "correct the record in the application, and use `molecule repair --dismiss`",
     ),
     "partly_refused": (
         "a 2xx response reports an error, but a part of the request may have been written",

@@ -10,7 +10,7 @@ from molecule.cluster.rules.data import key_sets
 from molecule.cluster.rules.executions import imported_executions
 from molecule.cluster.state.cluster_state import Version
 from molecule.migrations import bulk_refusals
-from molecule.model.effect import Effect
+from molecule.model.effect import PARTLY_CREATED, Effect
 from molecule.model.records.write_claims import OUTDATED
 from molecule.model.runtime.execution_states import TERMINAL, ExecutionState
 from molecule.model.runtime.versions.repair_profile import RepairProfile
@@ -57,7 +57,9 @@ class Subject:
 
 
 def _partly_refused(case: Case, path: str, code: str, error: str) -> str:
-    """Return the step if `error_if` has failed a `once` request that held several records."""
+    """Return the step if the target may have a part of its request, and no intent shows that."""
+    if code == PARTLY_CREATED:
+        return path
     step = (case.former_profile or case.profile).steps.get(path)
     if step is None or step.effect is not Effect.ONCE:
         return ""
