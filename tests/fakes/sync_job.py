@@ -10,6 +10,7 @@ from molecule.component.sync.host import SyncHost
 from molecule.model.sync.links import State
 from molecule.model.sync.memory_store import MemoryLinkStore
 from molecule.steps.sync import step
+from molecule.steps.sync.actions import ActionRunner
 from molecule.worker.attempts.sync import sender
 from tests.fakes.loads import Load
 
@@ -40,6 +41,14 @@ class SyncJob:
             made = SyncHost(*arguments, **options)
             return replace(made, store=self.links, now_ms=lambda: self.now_ms)
 
+        job = self
+
+        class Runner(ActionRunner):
+            async def run(self, command):
+                job._reply = await super().run(command)
+                return job._reply
+
+        monkeypatch.setattr(step, "ActionRunner", Runner)
         monkeypatch.setattr(sender, "SyncHost", host)
         self._monkeypatch = monkeypatch
         self._connections = {"source": source.connection, "target": target.connection}
@@ -54,8 +63,10 @@ class SyncJob:
         self.now_ms += 60_000
         self.load = self._new_load()
         outcome = await self.load.outcome()
-        assert outcome.state == "COMPLETED", outcome.error
-        return {one["record"]: one for one in outcome.values[0]["records"]}
+        self.error = outcome.error
+        """Why the poll has failed after writing the other records, or an empty string."""
+        assert outcome.state == "COMPLETED" or "not synchronized:" in self.error, self.error
+        return {one["record"]: one for one in self._reply.values[0]["records"]}
 
     async def undo(self, action="undo", **selection):
         """Undo the last poll or a selection, and return the report of each record type."""

@@ -131,6 +131,7 @@ WARNING_CODES: Final = {
         "delete the code, and set `partial: true` on the mapping if an update must leave a field "
         "alone whose key the input lacks"
     ),
+    "unfinished_writes": "delete the code, because a sync now fails if one of its writes has",
     "value_not_stored": (
         "delete the code, and set `check_values: false` if the application may change a value"
     ),

@@ -25,7 +25,6 @@ class WarningCode(StrEnum):
     SHARED_PREFIX = auto()
     SHARED_TABLE = auto()
     UNCHECKED_ROW_COUNT = auto()
-    UNFINISHED_WRITES = auto()
 
     # Wrong values
     LOST_SORT_ORDER = auto()

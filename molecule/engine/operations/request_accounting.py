@@ -11,7 +11,6 @@ from molecule.engine.accounting import entries
 from molecule.engine.flow import selection, step_accounting
 from molecule.engine.flow.completeness import (
     reply_inspection,
-    step_warnings,
 )
 from molecule.engine.recovery import repeated_changes
 from molecule.engine.state.frames import Effects
@@ -31,9 +30,6 @@ def on_reply(run: Run, frame: Effects, reply: Reply) -> None:
     documents = frame.sequence.documents.items
     if frame.node.capabilities.find_doubts is not None:
         reply_inspection.inspect(run, frame.node, frame.request, reply)
-    for mark in (step_warnings.UNFINISHED_WRITES,):
-        if mark in reply.detail:
-            step_warnings.report(run, frame.node, reply.detail, mark)
     if frame.node.path in run.process.definition.progress.receivers:
         is_whole = reply.next_request is None and not reply.failed_records
         sent = [documents[frame.next]]

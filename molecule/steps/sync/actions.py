@@ -45,6 +45,8 @@ class ActionRunner:
         self._written: defaultdict[str, Counter[str]] = defaultdict(Counter)
         self._answered: dict[str, Answered] = {}
         self._last_failures: dict[str, str] = {}
+        self.failure = ""
+        """After `run`: why the execution must fail, although the other records are written."""
 
     async def run(self, command: Mapping[str, Any]) -> Reply:
         """Return the step's output and its line for the timeline."""
@@ -80,15 +82,18 @@ class ActionRunner:
             records.append(record)
             lines.append(f"{name}: {report.summary() if report else ', '.join(parts)}")
         lines += self._warnings()
-        if unfinished := await self._unfinished_writes(Action(command["action"])):
-            lines.append(unfinished)
+        unfinished, has_failed = await self._unfinished_writes(Action(command["action"]))
+        if has_failed:
+            self.failure = "; ".join((unfinished, *lines))
+        elif unfinished:
+            lines.append(f"warning: {unfinished}")
         return Reply(({"action": command["action"], "records": records},), "; ".join(lines))
 
-    async def _unfinished_writes(self, action: Action) -> str:
+    async def _unfinished_writes(self, action: Action) -> tuple[str, bool]:
         # An event or an answer concerns a few records, and does not account for the others.
         is_partial = action in (Action.PLAN, Action.COMPARE, Action.CHECK, Action.ANSWER)
         earlier = {} if is_partial else dict.fromkeys(self._rules, "")
-        return await unfinished_writes.warning_about(self._host, earlier | self._last_failures)
+        return await unfinished_writes.describe(self._host, earlier | self._last_failures)
 
     def _warnings(self) -> list[str]:
         copied = (line for one in self._pairings for line in weak_signs.warnings_of(one))

@@ -146,11 +146,16 @@ class Sync(CoreCapabilities, standard=True):
             )
         runner = ActionRunner(self.declaration, client, self._compare_every_ms)
         try:
-            return await runner.run(request.body)
+            reply = await runner.run(request.body)
         except (NotFound, Conflict) as error:
             raise StepError(
                 error.message, error_class=ErrorClass.DATA, error_code=error.code
             ) from error
+        if runner.failure:
+            raise StepError(
+                runner.failure, error_class=ErrorClass.DATA, error_code="unsynchronized"
+            )
+        return reply
 
 
 def _is_from_api(document: Document) -> bool:

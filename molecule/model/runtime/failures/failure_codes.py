@@ -762,6 +762,10 @@ EXPLANATIONS: Final[Mapping[str, tuple[str, str]]] = {
         "a sync reads a field that no record of the application has",
         "check the field's name, and that the connection's user may read the field",
     ),
+    "unsynchronized": (
+        "some writes of a sync were refused or unanswered, and its other records are written",
+        "list them with `molecule sync records`, and correct the cause; the sync retries them",
+    ),
     "not_deployed": (
         "a `sync` step ran outside a deployed process",
         "deploy the process, or use the sync's plan to see what it would write",

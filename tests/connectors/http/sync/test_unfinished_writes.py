@@ -1,9 +1,8 @@
-"""An execution warns about its failed writes, and a record gets its ID once a create succeeds."""
+"""An execution fails with its failed writes, and a record gets its ID once a create succeeds."""
 
 import pytest
 from aiohttp import web
 
-from molecule.model.records import field_counts
 from tests.fakes import rest_collections
 from tests.fakes.sync_job import Database, SyncJob
 
@@ -44,26 +43,39 @@ def failing_creates(status):
 
 async def warnings_of_poll(job):
     await job.poll()
-    return field_counts.warnings(job.load.node.ended.tally)
+    assert not job.error
+    return job.load.warnings
 
 
 @pytest.mark.parametrize(("status", "state"), [(500, "writing"), (422, "refused")])
-async def test_failed_creates_are_a_warning(monkeypatch, erp, app, status, state):
+async def test_failed_creates_fail_the_execution(monkeypatch, erp, app, status, state):
     job, app.intercept = SyncJob(monkeypatch, erp, app, CUSTOMERS), failing_creates(status)
-    (warning,) = await warnings_of_poll(job)
+    await job.poll()
     phrase = "waiting" if state == "writing" else "refused"
-    assert f"in step sync, records are not synchronized: 3 of customers {phrase}" in warning
-    assert str(status) in warning
-    assert "no such language" in warning
+    assert f"records are not synchronized: 3 of customers {phrase}" in job.error
+    assert str(status) in job.error
+    assert "no such language" in job.error
     command = f"`molecule sync records load --environment test --state {state}`"
-    assert warning.endswith(f"{command} [unfinished_writes]")
+    assert command in job.error
+
+
+async def test_a_refused_record_does_not_hold_up_the_others(monkeypatch, erp, app):
+    job, responses = SyncJob(monkeypatch, erp, app, CUSTOMERS), [web.Response(status=422)]
+    app.intercept = lambda request, act: (
+        responses.pop() if responses and request.startswith("POST") else act()
+    )
+    await job.poll()
+    assert ("1 of customers refused" in job.error, len(app.all("parties"))) == (True, 3)
+    job.now_ms += 86_400_000
+    assert not await warnings_of_poll(job)
+    assert sorted(one["code"] for one in app.all("parties")) == ["001", "002", "003", "900"]
 
 
 async def test_each_poll_warns_until_the_records_are_written(monkeypatch, erp, app):
     job, app.intercept = SyncJob(monkeypatch, erp, app, CUSTOMERS), failing_creates(500)
     await job.poll()
     app.intercept = lambda _, act: act()
-    (warning,) = await warnings_of_poll(job)
+    warning = await warnings_of_poll(job)
     assert "no such language" in warning
     assert len(app.writes()) == 3
     assert not await warnings_of_poll(job)
@@ -76,7 +88,7 @@ async def test_a_create_in_doubt_is_a_warning(monkeypatch, erp, app):
     await job.poll()
     app.intercept = lambda _, act: act()
     await job.poll()
-    (warning,) = await warnings_of_poll(job)
+    warning = await warnings_of_poll(job)
     assert "1 of customers waiting for your decision" in warning
     assert "--state in_doubt`" in warning
 
