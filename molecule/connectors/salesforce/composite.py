@@ -21,6 +21,7 @@ from molecule.connectors.salesforce.records import (
     assignment_headers,
     require_field,
     require_id,
+    update_headers,
 )
 from molecule.sdk.http import unexpected_response
 
@@ -89,9 +90,11 @@ class SalesforceComposite(sdk.Capabilities, standard=True):
     ) -> sdk.Reply:
         """Send the writes and sort their outcomes."""
         writes = request.body
-        headers = client.subrequest_headers(self._headers)
-        shared = {"httpHeaders": headers} if headers else {}
-        subrequests = [_subrequest(write, client.root) | shared for write in writes]
+        subrequests = [_subrequest(write, client.root) for write in writes]
+        for write, subrequest in zip(writes, subrequests, strict=True):
+            default = update_headers(client) if write["action"] == "update" else {}
+            if headers := client.subrequest_headers(default, self._headers):
+                subrequest["httpHeaders"] = headers
         body = {"allOrNone": self._all_or_none, "compositeRequest": subrequests}
         response = await client.request("POST", f"{client.root}/composite", call, body)
         outcomes = (await response.json()).get("compositeResponse", [])

@@ -29,7 +29,7 @@ ASSIGN_HEADER: Final = "Sforce-Auto-Assign"
 ASSIGNMENT_RULES: Final = sdk.Field.choice(
     "Whether to `apply` or `skip` the "
     "[assignment rules](../connectors/salesforce.md#assignment-rules) of leads and cases. "
-    "By default Salesforce applies them, even to an update.",
+    "By default, an update skips them, and a create or an upsert applies them.",
     ("apply", "skip"),
     required=False,
 )
@@ -92,6 +92,11 @@ def assignment_headers(config: sdk.Config) -> dict[str, str]:
     if "assignment_rules" not in config or not config.has("assignment_rules"):
         return {}
     return {ASSIGN_HEADER: "TRUE" if config.text("assignment_rules") == "apply" else "FALSE"}
+
+
+def update_headers(client: Salesforce) -> dict[str, str]:
+    """Return an update's default header. The rules would change an owner that it does not name."""
+    return {} if client.has_header(ASSIGN_HEADER) else {ASSIGN_HEADER: "FALSE"}
 
 
 def collection_body(object_: str, records: list[Any]) -> dict[str, Any]:
@@ -187,9 +192,8 @@ class _CollectionWrite:
         self, client: Salesforce, records: list[Any], call: sdk.CallContext
     ) -> Response:
         body = collection_body(self._object, records)
-        return await client.request(
-            self._method, client.root + self._path, call, body, self._headers
-        )
+        headers = (update_headers(client) if self._action == "update" else {}) | self._headers
+        return await client.request(self._method, client.root + self._path, call, body, headers)
 
     def _is_already_done(self, code: str) -> bool:
         return self._action == "delete" and code == "ENTITY_IS_DELETED"

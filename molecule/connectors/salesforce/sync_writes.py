@@ -17,7 +17,7 @@ from molecule.connectors.salesforce.client import (
     in_maintenance,
 )
 from molecule.connectors.salesforce.composite import WRITES_MAX
-from molecule.connectors.salesforce.records import ASSIGN_HEADER, collection_body
+from molecule.connectors.salesforce.records import collection_body, update_headers
 from molecule.sdk import CallContext, ErrorClass, StepError, encode_value, refused
 from molecule.sdk.http import unexpected_response
 from molecule.sdk.sync import (
@@ -118,8 +118,7 @@ async def _update_one(
 def _subrequest(client: Salesforce, object_: Destination, update: SyncWrite) -> dict[str, Any]:
     current = cast("SyncRecord", update.current)
     since = formatdate((milliseconds(current.version) or 0) // 1000, usegmt=True)
-    # Assignment rules would change the owner, which the mapping may not even name.
-    default = {} if client.has_header(ASSIGN_HEADER) else {ASSIGN_HEADER: "FALSE"}
+    default = update_headers(client)
     headers = client.subrequest_headers(default, object_.headers, {"If-Unmodified-Since": since})
     return {
         "method": "PATCH",

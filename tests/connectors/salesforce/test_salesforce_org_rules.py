@@ -65,7 +65,7 @@ async def test_a_bulk_job_continues_with_the_records_that_maintenance_kept_out(
 
 @pytest.mark.parametrize(
     ("rules", "owner"),
-    [("", "queue"), ("assignment_rules: apply", "queue"), ("assignment_rules: skip", "ann")],
+    [("", "ann"), ("assignment_rules: apply", "queue"), ("assignment_rules: skip", "ann")],
 )
 @pytest.mark.parametrize("is_composite", [False, True])
 async def test_an_update_can_keep_the_owner_of_a_lead(crm, rules, owner, is_composite):
