@@ -11,7 +11,7 @@ application:
   notes:
     - A list has only the fields that the profile declares, because NetSuite's own lists hold nothing but IDs. A `get` step returns the whole record with its lines. For other columns, use the `query` step.
     - A list asks for the rows after the last ID on each page, so NetSuite's limit of 100,000 rows for one query does not apply. The `query` step fails at that limit.
-    - SuiteQL returns every value as a string, and leaves empty columns out of a row. After a `query` step, list each column that can be empty in all rows in `options.optional_fields`.
+    - SuiteQL returns every value as a string. The `query` step outputs null for an empty column that its statement names. With `SELECT *`, a row lacks the columns that are empty in its whole page.
     - A list of changes starts at the day before `since`, because SuiteQL's dates have no time zone.
     - A create or an update outputs only the record's `id`.
     - "`upsert` is in doubt after a lost response, because repeating it may add its lines again. If your values have no sublist, set its `effect` to `idempotent` in `overrides`."
@@ -245,6 +245,7 @@ operations:
       more: hasMore
       total: totalResults
       items: $list(items.$sift(function($value, $name) { $name != "links" }))
+      columns_from: statement
       error_if: totalResults >= 100000
       error_reason: '"SuiteQL returns at most 100,000 rows; narrow the query"'
   upsert:

@@ -158,6 +158,17 @@ async def test_netsuite_lists_past_the_limit_of_a_query(add):
     ]
 
 
+async def test_a_netsuite_query_has_null_for_its_empty_columns(add):
+    profile, peer = await add("netsuite")
+    await peer.seed("customers", [{"companyName": f"C{n}"} for n in range(35)])
+    statement = "SELECT c.companyName, Email, phone AS tel FROM customer c WHERE id > ? ORDER BY id"
+    rows = await profile.run("query", statement=statement, values=[0])
+    assert rows == [{"companyname": f"C{n}", "email": None, "tel": None} for n in range(35)]
+    await peer.seed("vendors", [{"companyName": "A"}, {"companyName": "B", "email": "b@b.example"}])
+    rows = await profile.run("query", statement="SELECT * FROM vendor ORDER BY id")
+    assert [one["email"] for one in rows] == [None, "b@b.example"]
+
+
 async def test_netsuite_upserts_by_an_external_id(add):
     profile, peer = await add("netsuite")
     for email in ("old@example.com", "new@example.com"):

@@ -28,6 +28,7 @@ from molecule.connector_base.http.responses import body_errors
 from molecule.connector_base.http.responses.response_bodies import parse_body
 from molecule.connector_base.support.cursor_values import TIME
 from molecule.connectors.http.paginate import HttpPaginate
+from molecule.connectors.http.profiles import sql_columns
 from molecule.connectors.http.profiles.filters import StepQuery, with_list_styles
 from molecule.connectors.http.profiles.requests import operation_request, step_config
 from molecule.connectors.http.sync.records import value_at, with_values
@@ -77,6 +78,9 @@ class ProfileList(HttpPaginate, standard=True):
             if "query" in operation.inputs
             else StepQuery(config.template("query"), side, request, self._inputs.filters)
         )
+        self._statement = None if action else side.optional_text("columns_from")
+        if self._statement and self._statement not in operation.inputs:
+            raise InvalidConfig("columns_from: must name the input that holds the SQL query")
         self._is_search = action == "find"
         self._in_verify = config.in_verify
         search = operation.inputs.get("match")
@@ -119,6 +123,8 @@ class ProfileList(HttpPaginate, standard=True):
             page["path"] = _with_replaced(page["path"], query)
         if selected := selected_fields([*inputs["params"].items(), *query]):
             page["selected"] = selected
+        if self._statement:
+            page["columns"] = list(sql_columns.selected(str(inputs[self._statement])))
         if self.cursor is not None:
             # Each filter has its own cursor.
             page["load"]["request_digest"] = _with_digest(page["load"]["request_digest"], query)
@@ -134,6 +140,9 @@ class ProfileList(HttpPaginate, standard=True):
             reply = self._fields.read_all(reply, request, request.body.get("selected"))
         except _NothingFoundError:
             reply = Reply((), f"{request.target}: nothing found")
+        if "columns" in request.body:
+            rows = sql_columns.with_nulls(reply.values, request.body["columns"])
+            reply = replace(reply, values=rows)
         if searched := request.body.get("searched"):
             # A server may ignore a filter, and `verify` would take any record as the written one.
             reply = replace(reply, values=tuple(x for x in reply.values if self._has(x, searched)))

@@ -42,6 +42,10 @@ _OPERATION: Final = {
     "list_styles": _LIST_STYLES,
     "id": Field.text("Field that identifies an item of a paged operation.", required=False),
     "fail_on_repeats": SETTINGS["fail_on_repeats"],
+    "columns_from": Field.text(
+        "Input with the SQL query of a paged operation whose rows lack their null columns.",
+        required=False,
+    ).added_in("0.9.0"),
 }
 _PAGED: Final = {
     "query": Field.template("Further query parameters, such as filters.", default={}),
