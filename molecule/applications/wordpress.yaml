@@ -17,7 +17,7 @@ application:
     - WordPress stores the names of categories, tags, users and comment authors as HTML, such as `R&amp;D`. Steps and syncs convert them, so you write, find and read `R&D`. Titles, contents and descriptions can hold markup, and are not converted.
     - "Most filters by ID, slug or status take a list, as in `categories: [2, 3]`, which selects the posts in either category."
     - Categories with different parents can have the same name.
-    - WordPress rewrites a slug, so `Item 1 Größe` is stored as `item-1-grose`, and a slug that is taken gets a suffix such as `-2`. The step then fails, unless it has `check_values: false`, and a `find` by the original value finds nothing. To find or match records by slug, use unique slugs that have only `a` to `z`, digits and single hyphens, such as `item-${id}`. Otherwise store the record's `id` in your source, and use `get`.
+    - "WordPress rewrites a slug, so `Item 1 Größe` is stored as `item-1-grose`, and a slug that is taken gets a suffix such as `-2`. The step then fails, unless it has `check_values: false`, and a `find` by the original value finds nothing. To find or match records by slug, use unique slugs that have only `a` to `z`, digits and single hyphens, such as `item-${id}`. Otherwise store the record's `id` in your source, and use `get`."
     - A post in the trash counts as missing, so an update fails. To restore it, set its `status` with `http.request`.
     - A new post or page is a draft unless you set `status` to `publish`.
     - Lists include drafts, private posts and comments that await approval. They leave out the trash and spam.
