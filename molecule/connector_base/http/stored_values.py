@@ -46,6 +46,7 @@ class StoredValues:
         self._is_create, self._read_as = is_create, declared.read_as
         self.is_checked = is_checked
         self._types = DeclaredValues(declared.fields)
+        self._fields, self._other_empty = declared.fields, declared.empty
         excluded = {version, *(name for name, path in self._read_as.items() if path is False)}
         read_only = {name: one for name, one in declared.fields.items() if one.get("read_only")}
         self._uncompared = excluded.union(read_only)
@@ -123,7 +124,9 @@ class StoredValues:
         for key, value in sent.items():
             name = prefix + key
             # An empty value in a new record asks for the default. `@` marks an annotation.
-            if name in self._uncompared or "@" in key or (self._is_create and is_empty(value)):
+            empty = self._fields[name].get("empty") if name in self._fields else self._other_empty
+            is_default = self._is_create and is_empty(_without(value, empty))
+            if name in self._uncompared or "@" in key or is_default:
                 continue
             path = None if isinstance(value, dict) else self._read_as.get(name)
             is_shown, stored = _lookup(shown, path or key)
