@@ -1,13 +1,12 @@
 """The signs in a successful reply that a step has not done what its author expects.
 
-An operation names them through its capability `find_doubts`. The engine reports those that the
-rest of the process does not handle.
+An operation names them through its capability `find_doubts`. They are notes of the run.
 """
 
 from collections.abc import Callable, Iterable
 from typing import NamedTuple
 
-from molecule.component.contract import Reply, Request
+from molecule.component.contract import Reply
 
 
 class Doubt(NamedTuple):
@@ -16,11 +15,8 @@ class Doubt(NamedTuple):
     code: str
     what: str
     hint: str
-    fields: tuple[str, ...] = ()
-    """The fields of the result that show the sign. A process that reads one has handled it."""
-    table: str = ""
-    """The sign is harmless if a later step writes to this table, as a refill does."""
+    is_in_result: bool = False
+    """Whether the result shows the sign, so that a process which asks for it can handle it."""
 
 
-FindDoubts = Callable[[Request | None, Reply], Iterable[Doubt]]
-"""Takes no request if the reply is for several documents."""
+FindDoubts = Callable[[Reply], Iterable[Doubt]]

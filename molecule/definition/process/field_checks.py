@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import Enum, auto
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from molecule.expression.field_paths import FieldPath
 
@@ -68,5 +68,3 @@ class FieldChecks:
     by_step: Mapping[str, FieldCheck] | None = None
     after_discards: Mapping[str, dict[str, str]] | None = None
     """For each step that discards its result, the fields that later steps read, and by whom."""
-    reply_inspectors: dict[str, tuple[Any, int]] = field(default_factory=dict)
-    """The `ReplyInspector` of each step, and its remaining allowance."""

@@ -10,7 +10,7 @@ from molecule.definition.process.model import StepFlow
 from molecule.engine.accounting import entries
 from molecule.engine.flow import selection, step_accounting
 from molecule.engine.flow.completeness import (
-    reply_inspection,
+    step_warnings,
 )
 from molecule.engine.recovery import repeated_changes
 from molecule.engine.state.frames import Effects
@@ -29,7 +29,7 @@ def on_reply(run: Run, frame: Effects, reply: Reply) -> None:
     """Account for a reply to the request of one document, which may be one page of several."""
     documents = frame.sequence.documents.items
     if frame.node.capabilities.find_doubts is not None:
-        reply_inspection.inspect(run, frame.node, frame.request, reply)
+        step_warnings.report_doubts(run, frame.node, reply)
     if frame.node.path in run.process.definition.progress.receivers:
         is_whole = reply.next_request is None and not reply.failed_records
         sent = [documents[frame.next]]
@@ -103,7 +103,7 @@ def on_batch_written(
     """Account for a write of several documents, without those at the indexes in `refused`."""
     repeated_changes.on_sent(run, frame, items, refused)
     if frame.node.capabilities.find_doubts is not None:
-        reply_inspection.inspect(run, frame.node, None, reply)
+        step_warnings.report_doubts(run, frame.node, reply)
     if (flow := step_accounting.counts_requests(run, frame.node)) is None:
         return
     ledger, path = run.ledger, frame.node.path

@@ -102,5 +102,6 @@ async def test_a_read_only_value_must_be_unchanged(profile, record, before, afte
 
 
 async def test_a_new_record_cannot_take_a_read_only_value():
-    step = """type: app.tickets.create, values: '${{"id": 1, "number": 5, "subject": "A"}}', effect: once"""
+    values = '${{"id": 1, "number": 5, "subject": "A"}}'
+    step = f"type: app.tickets.create, values: '{values}', effect: once"
     assert "changed `number`;" in await error_of(step, {"ticket": {"id": 7, "number": 6}})

@@ -8,7 +8,6 @@ import pytest
 
 from molecule.config import Limits
 from molecule.data.rows.row_batches import Rows
-from molecule.engine.flow.completeness import reply_inspection
 from molecule.rehearsal import suite
 from molecule.rehearsal.mock_targets import MockTargets
 from tests.components.builders import a_call, a_client, a_context, a_document, a_step
@@ -18,7 +17,6 @@ from tests.unit.rehearsal.case_runner import REGISTRY
 STEP = "{id: w, type: sql.execute, connection: store, statement: '%s', parameters: {e: email}%s}"
 UPDATE = "UPDATE people SET tier = 2 WHERE email = :e"
 DELETE = "DELETE FROM people WHERE email = :e"
-REFILL = "\n- {id: i, type: sql.insert, connection: store, table: %s}"
 NO_ROWS = "changed no rows for a document"
 
 
@@ -38,13 +36,12 @@ async def client(tmp_path):
     [
         (STEP % (UPDATE, ""), "Ann", NO_ROWS),
         (STEP % (UPDATE, ", exactly_once: true"), "Ann", NO_ROWS),
-        (STEP % (DELETE, "") + REFILL % "log", "Ann", NO_ROWS),
         (STEP % (UPDATE, ""), None, NO_ROWS),
         (STEP % ("UPDATE people SET tier = :e", ""), 3, "no WHERE"),
         (STEP % (UPDATE, ""), "ann", ""),
         (STEP % (UPDATE + " AND tier = 0", ""), "ann", ""),
         (STEP % ("DELETE FROM people WHERE email < :e", ""), "a", ""),
-        (STEP % (DELETE, "") + REFILL % "people", "Ann", ""),
+        (STEP % (DELETE, ""), "Ann", ""),
         (STEP % ("INSERT INTO people VALUES (:e, 1) ON CONFLICT DO NOTHING", ""), "ann", ""),
         (STEP % (UPDATE, ", accept_warnings: [unchecked_row_count]"), "Ann", ""),
         (
@@ -63,7 +60,6 @@ async def test_a_run_reports_an_unexpected_miss(client, monkeypatch, steps, emai
         return await item.step.component.perform(client, item.request, a_call())
 
     monkeypatch.setattr(MockTargets, "perform", perform)
-    monkeypatch.setattr(reply_inspection, "_CONTAINED", ())
     case = {"name": "it", "input": [{"email": email}], "expect": {"state": "COMPLETED"}}
     cases = {"tests/p.yaml": json.dumps({"process": "p", "cases": [case]}).encode()}
     (result,) = (await suite.run(repository(f"- {steps}") | cases, REGISTRY, Limits())).results
@@ -78,7 +74,7 @@ async def test_one_miss_in_a_batch_is_a_doubt(client, email, codes):
     ).component
     rows = Rows.of_values([{"e": "ann"}, {"e": email}])
     reply = await operation.perform_rows(client, rows, a_call())
-    assert [one.code for one in operation.find_doubts(None, reply)] == codes
+    assert [one.code for one in operation.find_doubts(reply)] == codes
 
 
 @pytest.mark.parametrize(("columns", "count"), [("*", 1), ("a.email, b.email, a.tier", 0)])
@@ -87,5 +83,5 @@ async def test_a_column_that_another_replaces_is_a_doubt(client, columns, count)
     operation = a_step(f"type: sql.query\nconnection: w\nstatement: {statement}").component
     request = operation.prepare(a_document({}), a_context())
     reply = await operation.perform(client, request, a_call())
-    found = [one.what for one in operation.find_doubts(request, reply)]
+    found = [one.what for one in operation.find_doubts(reply)]
     assert found == ["several columns are named `tier`, and only the last is output"] * count

@@ -7,11 +7,11 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from molecule.component.contract import Reply, Request
+from molecule.component.contract import Reply
 from molecule.component.doubts import Doubt
 
 _WHERE: Final = re.compile(r"(?i)\bWHERE\b")
-_CHANGE: Final = re.compile(r'(?i)\s*(?:UPDATE|DELETE\s+FROM)\s+(?:ONLY\s+)?([\w."`]+)')
+_UPDATE: Final = re.compile(r"(?i)\s*UPDATE\b")
 _ASSIGNED: Final = re.compile(r'(?i)(?:\bSET\b|,)\s*["`]?(\w+)["`]?\s*=')
 _PARAMETER: Final = re.compile(r"(?<!:):\w")
 _JOINED: Final = re.compile(r"(?i)\b(?:JOIN|LIMIT)\b")
@@ -19,20 +19,22 @@ _GUARD: Final = re.compile(r"(?i)(?<!-)[<>]|!=|\b(?:NOT|BETWEEN|EXISTS)\b")
 """A condition that selects by state or by age, and so is meant to match nothing at times."""
 
 
-def of_query(sql: str, names: Sequence[str], _: Request | None, __: Reply) -> Iterator[Doubt]:
+def of_query(sql: str, names: Sequence[str], _: Reply) -> Iterator[Doubt]:
     """Yield the doubt about a query with the columns `names`. `sql` has no strings or comments."""
     if len(set(names)) < len(names):
         yield from _of_repeated_columns(sql, names)
 
 
-def of_write(sql: str, _: Request | None, reply: Reply) -> Iterator[Doubt]:
+def of_write(sql: str, reply: Reply) -> Iterator[Doubt]:
     """Yield the doubts about a write. A statement without a row count has no receipt."""
+    has_changed_several = bool(reply.values) and reply.values[0]["rows"] > 1
+    if reply.receipt is None or not (reply.receipt.skipped or has_changed_several):
+        return
     head, condition = _split(sql)
-    change = _CHANGE.match(head)
-    if change is None or reply.receipt is None:
+    if not _UPDATE.match(head):  # A deletion that finds no row has reached its goal.
         return
     is_unrestricted = not condition and _PARAMETER.search(head) and not _JOINED.search(head)
-    if is_unrestricted and reply.values and reply.values[0]["rows"] > 1:
+    if is_unrestricted and has_changed_several:
         what = "the statement has no WHERE, so one document changed every row"
         yield Doubt("unchecked_row_count", what, "add a condition such as `WHERE id = :id`")
     if not reply.receipt.skipped:
@@ -46,8 +48,7 @@ def of_write(sql: str, _: Request | None, reply: Reply) -> Iterator[Doubt]:
             "the statement changed no rows for a document",
             "compare the case, spaces and type of its parameters with the stored values, use "
             "`sql.upsert` to add missing rows, or set `output: {into: NAME}` and test `NAME.rows`",
-            ("rows",),
-            table=change[1].rpartition(".")[2].strip('"`'),
+            is_in_result=True,
         )
 
 

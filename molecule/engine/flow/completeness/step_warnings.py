@@ -2,6 +2,7 @@
 
 from typing import Final
 
+from molecule.component.contract import Reply
 from molecule.definition.process.model import StepNode
 from molecule.definition.syntax.warning_codes import WarningCode
 from molecule.engine.state.run_state import Run
@@ -20,3 +21,12 @@ def report(run: Run, step: StepNode, detail: str, mark: str) -> None:
         problem = detail.partition(mark)[0].rpartition("warning: ")[2]
         text = f"in step {step.path}, {problem}{mark}"
         run.ledger.count(step.path, field_counts.mistake_name(text, ""))
+
+
+def report_doubts(run: Run, step: StepNode, reply: Reply) -> None:
+    """Add the doubts that an operation has about its reply to the timeline and the tally."""
+    find = step.capabilities.find_doubts
+    for code, what, hint, is_in_result in find(reply) if find and not step.config.in_verify else ():
+        if code not in step.accepted_warnings and (step.output.is_default or not is_in_result):
+            run.warnings[step.path] = warning = f"warning: {what}; {hint}"
+            report(run, step, warning, f" [{code}]")
