@@ -14,10 +14,24 @@ from tests.components.builders import a_client, a_context, a_document, a_step, p
 
 def delivered(tag: int, **fields: Any) -> Any:
     empty = dict.fromkeys(
-        ("content_type", "type", "correlation_id", "reply_to", "app_id", "timestamp", "message_id")
+        (
+            "content_type",
+            "content_encoding",
+            "type",
+            "correlation_id",
+            "reply_to",
+            "app_id",
+            "timestamp",
+            "message_id",
+        )
     )
     result = {"exchange": "", "routing_key": "q", "redelivered": False, "headers": {}, "body": b"1"}
     return SimpleNamespace(**{**empty, **result, "delivery_tag": tag, **fields})
+
+
+def test_a_message_has_its_content_encoding() -> None:
+    message = to_message(delivered(1, content_encoding="gzip"), queue="q", consumer_id="a")
+    assert message.facts["content_encoding"] == "gzip"
 
 
 def test_equal_messages_without_an_id_are_messages_of_their_own() -> None:
