@@ -18,7 +18,7 @@ def findings(step, profile):
 
 @pytest.mark.parametrize(
     ("sign", "problem"),
-    [({"total_count": 3}, "only 2 of 3 items"), ({"has_more": True}, "there are further pages")],
+    [({"total_count": 3}, "only 2 of 3 items"), ({"has_more": True}, "further pages after")],
 )
 async def test_an_incomplete_list_fails(sign, problem):
     outcome, _ = await run(SEARCH, {"hits": [{"n": 1}, {"n": 2}], **sign})
