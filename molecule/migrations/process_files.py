@@ -48,6 +48,7 @@ _MAY_BE_OLD: Final = re.compile(
 _RENAMED_CODES: Final = dict.fromkeys(("missing_effect_key", "repeated_append"), "missing_once_per")
 _HELD_CODE: Final = "multiplied_rows"
 """Accepting it stated that a read must repeat. Only a new `foreach` can keep that result."""
+_QUERIES: Final = re.compile(r"sql\.(call|query)|(file|ftp|object|sftp|smb)\.list")
 _WRITES: Final = re.compile(r"sql\.(call|execute|insert)|.+\.(create|update|upsert)")
 _UPDATES: Final = re.compile(r".+\.(update|upsert)|salesforce\.bulk")
 _RECORD_WRITES: Final = re.compile(r"[^.]+\.[^.]+\.(create|update)")
@@ -243,6 +244,7 @@ def _migrate_process(
     _keep_absent_parents(editor, root)
     _keep_accepted_responses(editor, root)
     _keep_discarding_results(editor, root)
+    _keep_varying_results(editor, root)
     _migrate_accepted_warnings(editor, root)
 
 
@@ -329,6 +331,17 @@ def _keep_accepted_responses(editor: _Editor, root: YamlNode) -> None:
             editor.set(part, ("error_if",), "false")
         elif _RECORD_WRITES.fullmatch(part.type) and "value_not_stored" in codes:
             editor.set(part, ("check_values",), value=False)
+
+
+def _keep_varying_results(editor: _Editor, root: YamlNode) -> None:
+    """State `rows: each` on the queries that accepted `varying_result`."""
+    parts = [Part("", "", (), root, root), *_steps(root.items.get("steps"), ("steps",), root, "")]
+    accepting = [one.path for one in parts if "varying_result" in _accepted(one)]
+    for part in parts:
+        is_accepted = any(part.path[: len(path)] == path for path in accepting)
+        is_stored = part.value("output", "into") or part.value("output", "property")
+        if is_accepted and is_stored and _QUERIES.fullmatch(part.type) and not part.has("rows"):
+            editor.set(part, ("rows",), "each")
 
 
 def _keep_discarding_results(editor: _Editor, root: YamlNode) -> None:

@@ -492,6 +492,7 @@ SETTINGS: Final = (
         caution="a temporary table or session setting no longer outlasts a wait or an execution",
     ),
     # Without these, a process may write other values.
+    Setting("keep_order", ("sort",), held=(False,)),
     Setting("keep_types", _OPTIONS, "by_value", held=("by_value",), matters=_may_lose_types),
     Setting(
         "keep_types", ("script",), "by_value", held=("by_value",), matters=_output_types_matter

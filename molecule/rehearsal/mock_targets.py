@@ -412,6 +412,9 @@ def _values(step: StepNode, answer: Any) -> tuple[Any, ...]:
     if how == "one" and len(rows) != 1:
         message = f"rows: expected exactly one row, got {len(rows)}"
         raise StepError(message, error_class=ErrorClass.DATA)
+    if how == "one_or_null" and len(rows) > 1:
+        message = f"rows: expected at most one row, got {len(rows)}"
+        raise StepError(message, error_class=ErrorClass.DATA)
     returned = step.capabilities.returned_columns
     if returned and returned.field and step.output.joins:
         return ({returned.field: rows},)

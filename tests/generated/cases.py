@@ -126,6 +126,10 @@ class Draw(random.Random):
         self._enclosing.append(kind)
         step |= STEPS[kind][1](self)
         self._enclosing.pop()
+        # This takes no random number, so the seeds of found cases keep their other steps.
+        if kind == "target.rows" and int(step["id"][1:]) % 3 == 0:
+            step["type"] = "target.report"
+            del step["of"]
         step |= self.maybe(
             0.9 if kind in ("raise", "stop", "return") else 0.2, when=self.condition()
         )
@@ -236,7 +240,6 @@ STEPS = {
     "join": (1.5, _join),
     "assert": (1.5, lambda d: d.pick({"that": d.condition()}, {"together": "$count($) > 2"})),
     "target.rows": (4, lambda d: {"of": "$list(lines)"} | d.output()),
-    "target.report": (2, lambda d: d.output()),
     **dict.fromkeys(WRITES, (1.5, _write)),
 }
 """The weight of each step type, and the function that draws its settings."""

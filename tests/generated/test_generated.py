@@ -21,6 +21,7 @@ LEFT_OUT = {
     "data.*crypt data.sign data.verify pgp.*": "They are requests to a connection with keys.",
     "error.describe": "It outputs error messages, which the model does not have.",
     "xml.*": "They need XML documents, and the model would need an XML processor.",
+    "target.report": "It takes the place of some `target.rows` steps.",
     "target.ask target.find target.read target.source": "They are fakes, not steps of the product.",
 }
 """The steps that no process is generated with. The `target.*` steps stand for all connectors."""

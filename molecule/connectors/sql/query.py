@@ -110,7 +110,7 @@ class SqlQuery(CoreCapabilities, standard=True):
         """
         self.data_flow = DataFlow(
             Extent.CHANGES if self.cursor else Extent.WHOLE,
-            Records.KEEPS if self._rows == "one" else Records.SPLITS,
+            {"one": Records.KEEPS, "one_or_null": Records.FILTERS}.get(self._rows, Records.SPLITS),
             reads_document=False,
             is_list=not config.expressions("parameters").items,
         )

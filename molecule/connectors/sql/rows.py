@@ -22,11 +22,11 @@ EXACTLY_ONCE: Final = Field.boolean(
 )
 
 ROWS: Final = Field.choice(
-    "`each` outputs one document per row, `all` outputs one list, and `one` requires "
-    "exactly one row.",
-    ("each", "all", "one"),
+    "`each` outputs one document per row, and `all` outputs one list. `one` requires exactly one "
+    "row, and `one_or_null` at most one.",
+    ("each", "all", "one", "one_or_null"),
     default="each",
-)
+).added_in("0.9.0", values=("one_or_null",))
 
 
 _BATCH_ROWS: Final = 500
@@ -76,4 +76,6 @@ def shape_output(rows: list[dict[str, Any]], mode: str) -> tuple[Any, ...]:
     """
     if mode == "one" and len(rows) != 1:
         raise data_error(f"rows: expected exactly one row, got {len(rows)}", field="rows")
+    if mode == "one_or_null" and len(rows) > 1:
+        raise data_error(f"rows: expected at most one row, got {len(rows)}", field="rows")
     return (rows,) if mode == "all" else tuple(rows)

@@ -147,6 +147,11 @@ def nested(steps: Iterable[StepNode]) -> Iterator[StepNode]:
         yield from nested(chain(*step.paths.values()))
 
 
+def has_sort(steps: Iterable[StepNode]) -> bool:
+    """Return whether the output of these steps has an order of its own, which blocks keep."""
+    return any(step.capabilities.sorts_rows for step in nested(steps))
+
+
 def is_inside(path: str, block: StepNode) -> bool:
     """Return whether `path` names a step that is nested in `block`."""
     return path.startswith(f"{block.path}/")

@@ -4,7 +4,6 @@ Every build runs them. A deployment reports the refusals and coded warnings, and
 """
 
 from molecule.definition.authoring import (
-    list_mistakes,
     order_mistakes,
     overwritten_files,
     record_mistakes,
@@ -22,7 +21,6 @@ def find(definition: ProcessDefinition, root: YamlNode, *, limit: int) -> list[F
     """Return the warnings for a process whose YAML is `root`, including the accepted ones."""
     findings = Findings(definition.file, limit=limit)
     step_mistakes.warn(definition, root, findings)
-    list_mistakes.warn(definition, findings)
     overwritten_files.warn(definition, findings)
     order_mistakes.warn(definition, findings)
     record_mistakes.warn(definition, findings)

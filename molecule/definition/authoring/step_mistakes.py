@@ -5,7 +5,6 @@ from molecule.component.imported_api import MayMissPages
 from molecule.definition.process.model import OutputMode, ProcessDefinition, StepNode
 from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.safe_yaml import YamlNode, all_nodes
-from molecule.definition.syntax.warning_codes import WarningCode
 from molecule.model.effect import Effect
 
 
@@ -64,17 +63,16 @@ def _check_result_use(step: StepNode, node: YamlNode, where: str, findings: Find
                 "set `rows: one` for a record that must exist, `rows: one_or_null` for one that "
                 "may be missing, or `rows: all` to confirm the list"
             )
-            findings.warn(position, where, what, hint, code=WarningCode.VARYING_RESULT)
+            findings.warn(position, where, what, hint)
     elif "rows" not in node.items:
         what = (
             f"{step.output.into} will be null, one row or a list, depending on how many "
             "rows are returned"
         )
-        one_row_hint = (
-            "`rows: one` for a single row, or " if "one" in step.spec.fields["rows"].choices else ""
-        )
-        hint = f"set {one_row_hint}`rows: all` to always get a list"
-        findings.warn(position, where, what, hint, code=WarningCode.VARYING_RESULT)
+        hint = "set `rows: all` to always get a list"
+        if "one" in step.spec.fields["rows"].choices:
+            hint += ", `rows: one` for a row that must exist, or `rows: one_or_null`"
+        findings.refuse_deployment(position, where, what, hint)
 
 
 def _receiver_of_several(definition: ProcessDefinition, step: StepNode) -> StepNode | None:

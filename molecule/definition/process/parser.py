@@ -47,7 +47,6 @@ from molecule.definition.process.checks import (
     combined_file_checks,
     event_version_checks,
     newer_event_checks,
-    not_found_checks,
     paged_sources,
     partial_replacements,
     record_key_checks,
@@ -143,7 +142,6 @@ def parse_process(
                 findings.errors += (x for x in findings.warnings[earlier:] if type(x) is Refusal)
         errors = findings.in_order()
         if definition is not None and root is not None and not errors:
-            not_found_checks.warn(definition, findings)
             record_key_checks.check(definition, root, findings)
             retry_checks.warn(definition, findings)
         return ParseResult(

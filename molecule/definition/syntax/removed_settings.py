@@ -19,6 +19,7 @@ FIELDS: Final = {
     "if_subject_encrypted": "publish only to subjects that do not require encryption",
     "if_unreadable": "correct the unreadable rows of a file that replaces a table",
     "invalid_characters": "set `characters: any` on the connection if the partner accepts them",
+    "keep_order": "add a second `sort` after the block if later steps need another order",
     "keep_types": (
         "declare with `types` in a `map` each decimal or time that a script has renamed or an "
         "expression has computed; write `$string(...)` where a variable or key table must still "
@@ -101,6 +102,9 @@ WARNING_CODES: Final = {
     "misread_date": "delete the code, because `$toMillis` now fails for a date that does not fit",
     "missing_effect_key": "write `missing_once_per`",
     "repeated_append": "write `missing_once_per`",
+    "lost_sort_order": "delete the code, because a sorted list now stays sorted after a block",
+    "skipped_not_found": "delete the code, because a read that finds nothing now leads to the 404",
+    "varying_result": "delete the code, and set `rows` on each query that has `into`",
     "multiplied_rows": (
         "delete the code, and put the read in a `foreach` if it must still run for each document"
     ),

@@ -27,9 +27,6 @@ class WarningCode(StrEnum):
     UNCHECKED_ROW_COUNT = auto()
 
     # Wrong values
-    LOST_SORT_ORDER = auto()
-    SKIPPED_NOT_FOUND = auto()
     REPEATED_COLUMN = auto()
     STALE_RECORD = auto()
     UNMATCHED_KEYS = auto()
-    VARYING_RESULT = auto()

@@ -12,8 +12,8 @@ from typing import Final
 
 from molecule.component.contract import Request
 from molecule.data.lists.document_lists import DocumentList, block_of
+from molecule.definition.analysis.step_roles import has_sort
 from molecule.definition.process.model import MaxFailed, StepNode
-from molecule.definition.process.sort_order_scope import keeps_order
 from molecule.engine.checkpoints import effect_codec, environment_values, positions
 from molecule.engine.flow import record_marks, step_accounting
 from molecule.engine.flow.completeness import undelivered_rows
@@ -426,7 +426,7 @@ def _merge_roots(
     ordered: SequenceOf[Document]
     if run.sorted_order and not returned:
         inputs, ordered = run.sorted_order, list(first)
-    elif keeps_order(run.steps):
+    elif has_sort(run.steps):
         ordered = run.lists.merge_in_order(inputs, returned, list(first))
     else:
         ordered = run.lists.in_input_order(inputs, [*returned, *first])

@@ -16,8 +16,8 @@ from molecule.data.lists.document_lists import (
 )
 from molecule.data.lists.list_operations import are_same_batches
 from molecule.data.record_journal.journal import Kind
+from molecule.definition.analysis.step_roles import has_sort
 from molecule.definition.process.model import OnError, OutputMode, StepNode
-from molecule.definition.process.sort_order_scope import keeps_order
 from molecule.definition.process.subprocess_calls import PROCESS, RETURNS
 from molecule.engine.accounting import failures as failure_accounting
 from molecule.engine.control import parallel_paths, repeat_loop, source_path
@@ -246,11 +246,11 @@ def _handle_failure(run: Run, block: Scope, failure: Failure) -> None:
 
 
 def _add_path_output(run: Run, block: Paths, child: Sequence) -> None:
-    if not keeps_order((block.node,)):
+    if not has_sort((block.node,)):
         block.outputs.extend(child.documents)
         return
     inputs, outputs = block.inputs, child.documents.items
-    ordered = outputs if keeps_order(child.steps) else run.lists.in_input_order(inputs, outputs)
+    ordered = outputs if has_sort(child.steps) else run.lists.in_input_order(inputs, outputs)
     block.outputs = DocumentList(run.lists.interleave(inputs, block.outputs.items, ordered))
 
 
@@ -418,7 +418,7 @@ def _complete(run: Run, block: Scope) -> None:
         run.lost |= block.lost.ids
     if _is_unordered(block):
         run.progress.results += 1  # the next owner may see a different completion order
-    if isinstance(block, Paths) and not keeps_order((block.node,)):
+    if isinstance(block, Paths) and not has_sort((block.node,)):
         is_unchanged = block.divided and are_same_batches(block.divided, block.outputs.items)
         run.complete_in_order(block.sequence, block.inputs if is_unchanged else block.outputs)
     elif block.inputs.count == block.sequence.count or _is_unordered(block):

@@ -14,8 +14,8 @@ from molecule.data.lists.document_lists import (
     DocumentList,
     lineage,
 )
+from molecule.definition.analysis.step_roles import has_sort
 from molecule.definition.process.model import StepNode
-from molecule.definition.process.sort_order_scope import keeps_order
 from molecule.engine.control import source_path
 from molecule.engine.flow import block_results
 from molecule.engine.flow.completeness import undelivered_rows
@@ -171,7 +171,7 @@ def _finish(run: Run, block: Branches) -> None:
     in_doubt_branches.record_block_in_timeline(
         run, block, outputs.count, next(iter(block.failed.values()), None)
     )
-    if take and keeps_order(block.node.paths[take]):
+    if take and has_sort(block.node.paths[take]):
         passing, produced = block.outputs.items, outputs.items[len(block.outputs) :]
         ordered = run.lists.interleave(block.sequence.documents, passing, produced)
         run.complete(block.sequence, DocumentList(ordered))

@@ -7,7 +7,6 @@ checkpoint can fall between any two. An operation's requests are sent by `operat
 
 from functools import partial
 
-from molecule.component.purposes import Purpose
 from molecule.data.lists.document_lists import DocumentList
 from molecule.definition.process.model import StepNode
 from molecule.engine.accounting import timeline
@@ -108,11 +107,9 @@ def on_ran(run: Run, frame: Running, event: StepRan | BatchesRan) -> None:
         repeated_changes.on_compared(run, node, outcome.repeats)
         frame.question = outcome.question
     if event.notes or outcome.answers:
-        may_warn = node.capabilities.drops_unmatched or node.capabilities.purpose is Purpose.UNPACK
-        for note in event.notes if may_warn else ():
-            for mark in (step_warnings.UNMATCHED_KEYS, step_warnings.VARYING_RESULT):
-                if note.endswith(mark):
-                    step_warnings.report(run, node, note, mark)
+        for note in event.notes if node.capabilities.drops_unmatched else ():
+            if note.endswith(step_warnings.UNMATCHED_KEYS):
+                step_warnings.report(run, node, note, step_warnings.UNMATCHED_KEYS)
         notes = (frame.detail, *event.notes, *step_outcomes.respond(run, outcome.answers))
         if len(frame.detail) <= run.limits.timeline_text_length_max:
             frame.detail = "\n".join(filter(None, notes))

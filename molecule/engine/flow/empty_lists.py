@@ -13,6 +13,7 @@ from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.data.lists.document_lists import DocumentList
 from molecule.definition.process.model import StepNode, WhenEmpty
 from molecule.engine.flow import selection, step_contexts
+from molecule.engine.flow.completeness import not_found
 from molecule.engine.state.frames import Sequence
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document
@@ -41,6 +42,8 @@ def apply_when_empty(run: Run, sequence: Sequence) -> None:
         if selection.should_run(run, sequence, node, document) is not False:
             sequence.index, sequence.documents = place, DocumentList([document])
             return
+    if run.process.definition.trigger.capabilities.serves_api:
+        not_found.answer(run, sequence)
 
 
 def _placeholder(run: Run, sequence: Sequence, node: StepNode) -> Document:

@@ -20,7 +20,7 @@ from molecule.component.data_flow import PASSES
 from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.sort_key import SortKey
-from molecule.component.spec import Example, Field, FieldKind, Spec
+from molecule.component.spec import Example, Field, Spec
 from molecule.data.lists.list_builder import BATCH_ROWS
 from molecule.data.rows.columns import Column, Kind
 from molecule.data.rows.row_batches import Rows
@@ -59,13 +59,6 @@ _INVERTED: Final = bytes(max(0xFE - byte, 0) for byte in range(256))
                 "value, and so does a numeric string among numbers. Other strings compare "
                 "by Unicode code point, so `10` sorts before `9`."
             ),
-            "keep_order": Field(
-                FieldKind.BOOLEAN,
-                "Keep the sorted order after an enclosing `decision`, `route`, `branch` or "
-                "`parallel`, instead of returning to input order. By default, the order is kept "
-                "only if the `sort` is the last step of its path.",
-                required=False,
-            ),
         },
         per="list",
         divisible=True,
@@ -100,7 +93,6 @@ class Sort(BatchListStep, CoreCapabilities, standard=True):
 
     def __init__(self, config: Config) -> None:
         self._keys = config.keys("by")
-        self.keep_order = config.boolean("keep_order") if config.has("keep_order") else None
 
     def process_long_list(self, source: LongList) -> Iterator[Rows]:
         """Sort by all keys at once, with each converted so that it sorts in ascending order."""

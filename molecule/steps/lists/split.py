@@ -44,10 +44,6 @@ _RECORD_BYTES_MAX: Final = 16 * 1024 * 1024
 _REPEATED_LENGTH_MAX: Final = 64 * 1024 * 1024
 _LINE_END: Final = re.compile(r"\r\n|\r|\n")
 _ROW_FORMATS: Final = frozenset({"csv", "json_lines", "fixed_width", "excel", "avro", "protobuf"})
-_NULL_WARNING: Final = (
-    "warning: `path` returned null, which becomes one null document; for no documents, end `path` "
-    "with `?? []`, or set `rows: all` on the step that fetches the list [varying_result]"
-)
 _Part = tuple[Any, FieldTypes]
 """A value, and the field types that its file declares."""
 
@@ -62,7 +58,7 @@ _Part = tuple[Any, FieldTypes]
         fields={
             "path": Field.expression(
                 "Expression for the array to split. A result that is not an array is one "
-                "item, and no result means no items.",
+                "item, and an empty value means no items.",
                 required=False,
             ),
             "format": Field.choice(
@@ -214,11 +210,9 @@ class Split(CoreCapabilities, standard=True):
         if self._path is None:
             return iter(())
         value, declared = self._path.typed(document, context.names)
-        if value is None and self.split_list and self.split_list.replaces_items:
+        if value is None:
             return iter(())
         items = _typed_items(value, declared)
-        if value is None:
-            context.log(_NULL_WARNING)
         return items if self._schema is None else _conformed(items, self.record_schema, context)
 
     def _records(self, document: Document, context: StepContext) -> Iterator[_Part | FailedRecord]:

@@ -179,21 +179,6 @@ def test_listeners_share_a_path_and_keep_their_references():
     assert [body.is_valid({"next": {"n": n}}) for n in (1, "x")] == [True, False]
 
 
-@pytest.mark.parametrize(
-    ("trigger", "decision", "count"),
-    [("", "", 1), (", result: one", "", 0), ("", "when_empty: run,", 0)],
-)
-def test_a_404_that_an_empty_read_would_skip_is_reported(trigger, decision, count):
-    steps = f"""\
-- {{id: find, type: sql.query, connection: warehouse, statement: SELECT id FROM customers}}
-- {{id: d, type: decision, {decision} if: id = null, then: [{{id: r, type: respond, status: 404}}]}}
-"""
-    head = f"{HEAD}trigger: {{type: http.listen, path: /p{trigger}}}\n"
-    parsed = parse(f"{head}steps:\n{steps}")
-    assert not parsed.findings
-    assert sum("if find finds nothing" in each.what for each in parsed.warnings) == count
-
-
 ROWS = "result: list, schema: {type: array, items: {properties: {id: {type: integer}}}}"
 CSV_STEPS = """{id: s, type: split, format: csv},
     {id: r, type: respond, headers: {Content-Type: 'text/csv; charset=utf-8', x-id: '${id}'}}"""

@@ -4,8 +4,18 @@ import json
 
 import pytest
 
-from molecule.engine.state.record_ledger import RecordLedger
-from tests.connectors.profiles.desk import DESK, ERP, build, load, run, serving
+from molecule.config import Limits
+from molecule.definition.authoring.lint import lint
+from tests.connectors.profiles.desk import (
+    DESK,
+    ERP,
+    build,
+    installed_components,
+    load,
+    repository,
+    run,
+    serving,
+)
 from tests.fakes.loads import Load
 
 FIND = "type: app.tickets.find, value: x"
@@ -85,7 +95,6 @@ async def test_each_child_and_nothing_else_is_written(count):
         )
         assert not (await job.outcome()).error
     assert [body for _, _, body in server.requests[1:]] == records(count)
-    assert "varying_result" not in job.warnings
 
 
 @pytest.mark.parametrize(("count", "methods", "ticket"), [(0, ["GET", "POST"], 9), (1, ["GET"], 1)])
@@ -100,9 +109,10 @@ async def test_look_up_or_create(count, methods, ticket):
 
 @pytest.mark.parametrize(("rows", "warns"), [("", True), ("rows: one, ", 0), ("rows: all, ", 0)])
 def test_lint_asks_for_rows(rows, warns):
-    built = build(f"steps: [{{id: it, connection: app, {FIND}, {rows}output: {{into: found}}}}]")
-    assert not built.findings
-    assert any("set `rows: one`" in str(one) for one in built.warnings) == warns
+    steps = f"steps: [{{id: it, connection: app, {FIND}, {rows}output: {{into: found}}}}]"
+    result = lint(repository(steps, DESK), installed_components(), Limits())
+    assert not result.faults
+    assert any("set `rows: one`" in str(one) for one in result.warnings) == warns
 
 
 @pytest.mark.parametrize("rows", ["all", "one", "one_or_null"])
@@ -111,18 +121,7 @@ def test_lint_refuses_rows_without_a_field(rows):
     assert "output: {into: NAME}" in str(finding)
 
 
-@pytest.mark.parametrize(
-    ("path", "lines", "values", "warns"),
-    [("lines", None, [None], True), ("lines", [None], [None], 0), ("'lines ?: []'", None, [], 0)],
-)
-async def test_a_split_of_null_warns_and_keeps_its_result(path, lines, values, warns):
-    job = Load(f"steps: [{{id: it, type: split, path: {path}}}]", {}, {"lines": lines})
+@pytest.mark.parametrize(("lines", "values"), [(None, []), ([None], [None])])
+async def test_a_split_of_null_has_no_items(lines, values):
+    job = Load("steps: [{id: it, type: split, path: lines}]", {}, {"lines": lines})
     assert (await job.outcome()).values == values
-    assert ("`path` returned null" in job.warnings) == warns
-
-
-async def test_the_execution_counts_the_warning_of_a_split(monkeypatch):
-    counted = []
-    monkeypatch.setattr(RecordLedger, "count", lambda _, step, name, n=1: counted.append(name))
-    await Load("steps: [{id: it, type: split, path: lines}]", {}, {"lines": None}).outcome()
-    assert any("in step it, `path` returned null" in name for name in counted)

@@ -124,3 +124,34 @@ async def test_the_outputs_of_a_procedure_join_each_document(target, call):
         {"id": 2, "b": 6},
         {"id": 4, "b": 11},
     ]
+
+
+async def test_a_query_with_one_or_null_stores_at_most_one_row(target):
+    await target.run("INSERT INTO t (id, n) VALUES (1, 5), (2, 6), (2, 7)")
+    steps = (
+        "steps: [{id: a, type: sql.query, connection: db, rows: one_or_null, output: {into: found},"
+        " statement: 'SELECT n FROM t WHERE id = :id', parameters: {id: id},"
+        " on_error: dead_letter}]"
+    )
+    inputs = [{"id": n} for n in range(3)]
+    outcome = await Load(steps, {"db": ("sql", target.settings)}, *inputs).outcome()
+    assert [one["found"] for one in outcome.values] == [None, {"n": 5}]
+    assert "expected at most one row, got 2" in outcome.dead_letters[0][2]
+
+
+@pytest.mark.parametrize("form", ["statement", "setting"])
+async def test_the_lines_of_a_record_read_its_returned_column(target, form):
+    steps = (
+        f"steps: [{{id: a, connection: db, {ASKING[form]}{ONCE}}}, "
+        f"{{id: each, type: split, path: lines}}, "
+        f"{{id: b, connection: db, {COPY % '$parent.s'}{ONCE}}}]"
+    )
+    await Load(steps, {"db": ("sql", target.settings)}, {"id": 1, "lines": [{}, {}]}).outcome()
+    assert await copied(target) == [("d", 2)]
+
+
+async def test_a_query_after_the_saved_rows_outputs_its_own_once(target):
+    save = "{id: save, type: sql.upsert, connection: db, table: t, match: id}, "
+    query = "type: sql.query, statement: 'SELECT id FROM t WHERE id IN (4, 9) ORDER BY id'"
+    outcome = await target.load(query, test_sql_batches.rows(count=30), between=save).outcome()
+    assert outcome.values == [{"id": 4}, {"id": 9}]

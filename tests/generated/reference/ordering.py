@@ -18,10 +18,9 @@ def all_steps(steps):
             yield from all_steps(nested)
 
 
-def ends_sorted(steps):
-    """Return whether a `sort` is the last step, so that its order outlasts the block."""
-    last = next((step for step in reversed(steps) if step["type"] != "return"), {})
-    return last.get("type") == "sort" or any(map(ends_sorted, nested_lists(last)))
+def has_sort(steps):
+    """Return whether the steps have a `sort`, whose order outlasts the block."""
+    return any(step["type"] == "sort" for step in all_steps(steps))
 
 
 def _position(inputs, row):

@@ -6,7 +6,7 @@ from tests.generated.reference.errors import Block, Context, Outcome, StepFailed
 from tests.generated.reference.expressions import BadRow, Row, Unspecified, evaluate
 from tests.generated.reference.ordering import (
     all_steps,
-    ends_sorted,
+    has_sort,
     in_input_order,
     interleaved,
     merged,
@@ -171,7 +171,7 @@ def _routing(step, rows, context):
         for name, steps in paths.items():
             produced = _run(steps, routed[name], context.inside(block))
             if name != "rejected":
-                produced = produced if ends_sorted(steps) else in_input_order(rows, produced)
+                produced = produced if has_sort(steps) else in_input_order(rows, produced)
                 outputs = interleaved(rows, outputs, produced)
     except StepFailed as failure:
         return _fail_block(block, failure, context)
@@ -224,7 +224,7 @@ def _branch(step, block, context):
     rows = _remaining(block)
     if "take" in step:
         taken = [row for row in outputs[step["take"]] if block.input_of(row) not in block.lost]
-        return taken if ends_sorted(step["paths"][step["take"]]) else in_input_order(rows, taken)
+        return taken if has_sort(step["paths"][step["take"]]) else in_input_order(rows, taken)
     if "into" not in step:
         return rows
     return [

@@ -133,6 +133,11 @@ EXTRACT, WRITE = "{id: x, type: sql.extract}", "{id: w, type: delta.write}"
             ["`time_offsets: drop` in step a"],
         ),
         (process(READ), []),
+        (process("{id: a, type: sort, by: n, keep_order: true}", 2), []),
+        (
+            process("{id: a, type: sort, by: n, keep_order: false}", 2),
+            ["`keep_order: false` in step a"],
+        ),
         (
             process(READ.replace("}", ", accept_warnings: [multiplied_rows]}"), 2),
             ["`accept_warnings: [multiplied_rows]` in step read"],
@@ -379,3 +384,18 @@ def test_the_choice_to_send_rejected_documents_becomes_on_reject():
     text = json.dumps({"molecule": 2, "steps": [ask, SAVE | accepts, ask]})
     migrated = yaml.safe_load(process_files.migrate_all({FILE: text})[FILE])
     assert migrated["steps"] == [ask | {"on_reject": "continue"}, SAVE, ask]
+
+
+@pytest.mark.parametrize(
+    ("step", "code", "field", "value"),
+    [
+        ("sql.query, statement: SELECT 1, output: {into: a}", "varying_result", "rows", "each"),
+        ("sql.call, routine: post", "ignored_output", "output", "keep"),
+        ("http.request, method: POST", "ignored_output", "output", "keep"),
+        ("http.request", "ignored_output", "output", None),
+    ],
+)
+def test_an_accepted_result_is_stated_on_its_step(step, code, field, value):
+    result = migrated(process(f"{{id: a, type: {step}, accept_warnings: [{code}]}}", 2))
+    (written,) = yaml.safe_load(result.text)["steps"]
+    assert (written.get(field), written.get("accept_warnings")) == (value, None)

@@ -61,7 +61,8 @@ steps:
         steps: [{id: note, type: http.request, connection: desk, method: PUT, path: /bad}]
     finally: [{id: fin, type: http.request, connection: desk, method: PUT, path: /fin, timeout: 5s}]
   - {id: nap, type: wait, for: 3h}
-  - {id: end, type: sql.query, connection: store, statement: SELECT 1, output: {into: rows}}
+  - {id: end, type: sql.query, connection: store, statement: SELECT 1, rows: each,
+        output: {into: rows}}
 """
 CASE = """\
 process: big

@@ -9,7 +9,6 @@ from molecule.engine.state.run_state import Run
 from molecule.model.records import field_counts
 
 UNMATCHED_KEYS: Final = f" [{WarningCode.UNMATCHED_KEYS}]"
-VARYING_RESULT: Final = f" [{WarningCode.VARYING_RESULT}]"
 _WARNINGS_MAX: Final = 5
 """The number of different warnings for one step, whose documents may each lose another field."""
 

@@ -6,13 +6,13 @@ detached before it, so that an aggregate is computed only once. Inside a block, 
 a step still needs is not detached.
 """
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from functools import partial
 from itertools import chain
 
 from molecule.data.lists.document_lists import DocumentList, ancestor, lineage
+from molecule.definition.analysis.step_roles import has_sort
 from molecule.definition.process.model import StepNode
-from molecule.definition.process.sort_order_scope import keeps_order
 from molecule.definition.process.subprocess_calls import PROCESS
 from molecule.engine.flow.completeness.incomplete_lists import mark_missing
 from molecule.engine.protocol.failures import Failure
@@ -49,7 +49,7 @@ def detach(run: Run, sequence: Sequence, document: Document) -> Sequence:
     sequence.left += 1
     block = sequence.parent
     if block is None:
-        if not run.sorted_order and _has_sort(sequence.steps[: sequence.index]):
+        if not run.sorted_order and has_sort(sequence.steps[: sequence.index]):
             run.sorted_order = _whole_list(sequence)
         return copy
     if not isinstance(block, Scope):
@@ -272,14 +272,14 @@ def is_needed_by_list_step(sequence: Sequence) -> bool:
     """Return True if a later step in an enclosing block takes this document along with others.
 
     A top-level step counts only after a `sort`, because a detached document rejoins in input order.
-    The end of a block counts after a `sort` with `keep_order`.
+    The end of a block counts after a `sort` in that block.
     """
     has_others = False
     while isinstance(block := sequence.parent, Scope):
         has_others = has_others or sequence.count > 1
         if has_others and any(map(_takes_whole_list, sequence.steps[sequence.index + 1 :])):
             return True
-        if has_others and keeps_order(sequence.steps[: sequence.index], is_last=False):
+        if has_others and has_sort(sequence.steps[: sequence.index]):
             return True
         has_others = has_others or block.inputs.count > 1
         if has_others and any(map(_takes_whole_list, _later_paths(block))):
@@ -287,11 +287,7 @@ def is_needed_by_list_step(sequence: Sequence) -> bool:
         sequence = block.sequence
     earlier, later = sequence.steps[: sequence.index + 1], sequence.steps[sequence.index + 1 :]
     has_others = has_others or sequence.count > 1
-    return has_others and _has_sort(earlier) and any(map(_takes_whole_list, later))
-
-
-def _has_sort(steps: Iterable[StepNode]) -> bool:
-    return any(step.capabilities.sorts_rows for top in steps for step in top.all_steps())
+    return has_others and has_sort(earlier) and any(map(_takes_whole_list, later))
 
 
 def _later_paths(block: Scope) -> Iterator[StepNode]:

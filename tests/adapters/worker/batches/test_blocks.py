@@ -110,7 +110,7 @@ def test_a_row_in_doubt_keeps_its_sorted_place_in_a_later_list_step():
 
 
 SORT = "type: sort, by: [{by: n % 7}]"
-LASTING_SORT = f"{{id: s, {SORT}, keep_order: true}}"
+LASTING_SORT = f"{{id: s, {SORT}}}"
 TELL = "type: target.tell, when: 'n in [3, 5, 70]'"
 
 

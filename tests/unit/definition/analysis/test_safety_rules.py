@@ -150,7 +150,7 @@ DELETE = "{id: clear, type: sql.delete, connection: other, table: u, match: [id]
 CALL = "{id: fill, type: sql.execute, connection: other, statement: CALL s()}"
 LOOK_UP = (
     "{id: find, type: sql.query, connection: other, statement: 'SELECT n FROM u WHERE id = :id', "
-    "parameters: {id: id}, output: {into: found}}"
+    "parameters: {id: id}, rows: one, output: {into: found}}"
 )
 COUNT = with_settings(UPSERT, "values: {id: id, n: found.n + 1}")
 

@@ -18,7 +18,6 @@ SEND = "id: s, type: as2.send, connection: a, timeout: 5s"
 CATCH = f"catch: [{{steps: [{QUERY}]}}]"
 STEPS = {
     "no field totl": "{id: m, type: map, to: {a: totl ?? 0}}",
-    "finds nothing": f"{QUERY}, {{id: r, type: respond, status: 404}}",
     "must not repeat": f"{{id: t, type: try, retries: 2, body: [{{{SEND}}}], {CATCH}}}",
 }
 

@@ -268,9 +268,7 @@ def test_a_query_into_a_field_wants_to_know_whether_that_is_a_list() -> None:
 
     def told(output: str) -> list[str]:
         given = {**files, "processes": files["processes"] % output}
-        return [
-            one.what for one in linted(**given).warnings if "null, one row or a list" in one.what
-        ]
+        return [one.what for one in linted(**given).faults if "null, one row or a list" in one.what]
 
     assert told("{into: found}") == [
         "found will be null, one row or a list, depending on how many rows are returned"

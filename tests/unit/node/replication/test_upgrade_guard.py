@@ -85,7 +85,7 @@ def test_another_refusal_stays_what_it_is() -> None:
 @pytest.fixture
 def declared_fields(monkeypatch: pytest.MonkeyPatch) -> None:
     fields = [
-        ("sort", "keep_order"),
+        ("sort", "stable"),
         ("*.watch", "if_same_name"),
         ("soap", "wss_timestamp"),
         ("environments", "key_tables"),
@@ -99,8 +99,8 @@ def declared_fields(monkeypatch: pytest.MonkeyPatch) -> None:
     [
         (
             "processes/a.yaml",
-            "steps:\n- id: t\n  type: try\n  body:\n  - {id: s, type: sort, keep_order: true}",
-            "keep_order in processes/a.yaml:5",
+            "steps:\n- id: t\n  type: try\n  body:\n  - {id: s, type: sort, stable: true}",
+            "stable in processes/a.yaml:5",
         ),
         (
             "processes/a.yaml",
@@ -120,7 +120,7 @@ async def test_a_new_field_waits_for_the_end_of_the_upgrade(file, text, named) -
 
 @pytest.mark.usefixtures("declared_fields")
 async def test_data_that_is_named_like_a_new_field_is_accepted() -> None:
-    text = b"steps: [{id: a, type: map, to: {keep_order: a, on_same_path: b, key_tables: c}}]"
+    text = b"steps: [{id: a, type: map, to: {stable: a, on_same_path: b, key_tables: c}}]"
     await upgrade_guard.check_fields(
         Replica(rules=OLDEST_LIVE_RULES).state, {"processes/a.yaml": text}, Limits()
     )

@@ -223,7 +223,7 @@ async def test_every_command_notices_an_input_that_has_not_yet_run(feed, way):
 async def test_a_key_is_compared_before_a_lookup(feed, trigger):
     lookup = (
         "{id: find, type: sql.query, connection: db, statement: SELECT 1 AS one,"
-        " output: {into: found}}"
+        " rows: one, output: {into: found}}"
     )
     await feed.deploy(trigger, DUE, lookup, ONCE)
     await cancel_and_correct(feed)
