@@ -71,7 +71,8 @@ class Profile:
         if self.format != "csv":
             return self.layout
         start = 2 if self.layout["header"] else 1
-        return self.layout | {"header": False, "first_row": start, "footer_rows": 0, "trim": False}
+        literal = {"footer_rows": 0, "trim": False, "decimal": "."}
+        return self.layout | {"header": False, "first_row": start, **literal}
 
     def node(self, key: str | None) -> Node:
         if key in self.refusals:

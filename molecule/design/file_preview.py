@@ -38,7 +38,7 @@ def preview(task: TaskInput) -> dict[str, Any]:
         **arguments,
         file_bytes_max=task.limits.submission_body_bytes_max,
         rejected_max=_REJECTED_MAX,
-        guesses_charset="charset" not in arguments,
+        is_sample=True,
     )
     result, is_late = Preview(), False
     read_max = max(_READ_MAX, task.arguments["limit"] + 1)

@@ -6,7 +6,9 @@ are never truncated.
 """
 
 import codecs
+import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from itertools import groupby, repeat
 from operator import itemgetter
 from typing import Any, Final
@@ -17,11 +19,14 @@ from molecule.data.rows.row_batches import Rows
 from molecule.expression.expression import data_error
 from molecule.formats import decimal_strings
 from molecule.formats.column_kinds import (
+    cell_kind,
     converted,
     recorded_type,
 )
+from molecule.formats.delimited.file_notation import FileNotation, typed_columns
+from molecule.formats.delimited.table_layout import TableLayout
 from molecule.formats.delimited.typed_values import FieldTypes
-from molecule.formats.layouts import Column, CsvLayout, FixedLayout
+from molecule.formats.layouts import Column, FixedLayout
 from molecule.formats.records import (
     VARIABLE_WIDTH_CHARSETS,
     BadRecord,
@@ -29,15 +34,17 @@ from molecule.formats.records import (
     ReadResult,
     Record,
     RecordBlock,
+    Rereader,
     UnreadableInput,
 )
-from molecule.formats.text_input import NumberedLine, invalid_charset
+from molecule.formats.text_input import NumberedLine
 from molecule.model.types.field_types import CALCULATED
 
 _BLOCK_LINES_MIN: Final = 32
+_OTHER_SETTINGS: Final = re.compile(r" and layout\.(?:thousands|nulls)$")
+"""The parts of a hint that name settings of CSV files only."""
 _PAGE_LINES: Final = 512
 _PAGE_BYTES: Final = 256 * 1024
-_NOTATION: Final = FieldTypes(CsvLayout())
 
 
 class _InvalidLine(ValueError):
@@ -95,13 +102,81 @@ def unterminated_lines(
         yield number, encoded(text)
 
 
+class _Cells:
+    """Converts the fields of one file. Its methods raise `ValueError`."""
+
+    def __init__(self, options: ReadOptions, layout: FixedLayout, source: Rereader) -> None:
+        self._types = FieldTypes(layout.dates)
+        columns = [column for each in layout.records.values() for column in each]
+        notation = replace(
+            layout.dates,
+            kinds={one.name: "number" for one in columns if one.is_number} | {**layout.dates.kinds},
+            decimal=layout.decimal or ".",
+            has_decimal=bool(layout.decimal),
+        )
+        # A number with an implied point has no mark.
+        names = dict.fromkeys(column.name for column in columns if not column.decimals)
+        self._notation = FileNotation(
+            typed_columns(names, notation, options)[0],
+            (),
+            notation,
+            options,
+            lambda: source.records(_as_text(layout)),
+            point=".",
+        )
+        # Another record type may have a column of the same name and another type.
+        self._translated = {
+            one
+            for one in columns
+            if one.name in self._notation.kinds
+            and not one.decimals
+            and cell_kind(notation.kinds.get(one.name, "text"))
+            == ("number" if one.is_number else cell_kind(one.declared or "text"))
+        }
+        self._names = {column.name for column in self._translated}
+        if not self._notation.is_open:
+            source.release()
+
+    def value(self, padded: str, column: Column) -> Any:
+        """Return the value of one field."""
+        text = _unpadded(padded, column)
+        if column.name in self._names and column in self._translated:
+            text = self._notation.plain(column.name, text)
+        if column.is_number:
+            text = _with_point(text, column)
+        return self._types.parse(text, column.declared) if column.declared else text
+
+    def column(self, padded: Iterable[str], column: Column) -> BatchColumn:
+        """Return the values of a column."""
+        cells = BatchColumn(list(map(_unpadded, padded, repeat(column))), Kind.TEXT)
+        if column in self._translated:
+            cells = self._notation.plain_column(column.name, cells)
+        if column.is_number:
+            cells = BatchColumn(list(map(_with_point, cells.values, repeat(column))), Kind.TEXT)
+        cells.declared = CALCULATED * (column.is_number and not column.declared)
+        return self._types.parse_column(cells, column.declared) if column.declared else cells
+
+
+def _as_text(layout: FixedLayout) -> FixedLayout:
+    """Return the layout that reads the same lines without converting their text."""
+    records = {
+        code: tuple(
+            replace(one, is_number=False, declared="", pad=" " if one.is_number else one.pad)
+            for one in columns
+        )
+        for code, columns in layout.records.items()
+    }
+    return replace(layout, records=records, dates=TableLayout())
+
+
 def fixed_width_records(
-    lines: Iterator[NumberedLine], options: ReadOptions, layout: FixedLayout
+    lines: Iterator[NumberedLine], options: ReadOptions, layout: FixedLayout, source: Rereader
 ) -> Iterator[ReadResult]:
     """Yield each line as a mapping of column names to values, skipping empty lines."""
     number, types = 0, {code: _types(columns) for code, columns in layout.records.items()}
     byte_charset = _byte_charset(layout, options.charset)
-    for item in _in_blocks(lines, options, layout) if options.in_blocks else lines:
+    cells = _Cells(options, layout, source)
+    for item in _in_blocks(lines, options, layout, cells) if options.in_blocks else lines:
         if isinstance(item, RecordBlock):
             yield item
             continue
@@ -112,7 +187,8 @@ def fixed_width_records(
         try:
             if len(content) > options.record_bytes_max:
                 raise _InvalidLine(f"the line is longer than {options.size_limit()}")
-            code, value = _parse_line(_decode_line(content, options), layout, byte_charset)
+            text = content.decode(options.codec, "replace").removesuffix("\n").removesuffix("\r")
+            code, value = _parse_line(text, layout, byte_charset, cells)
             yield Record(number, line, value, len(content), "", types[code], content)
         except _InvalidLine as error:
             yield BadRecord(number, line, str(error), content, error.column)
@@ -120,7 +196,7 @@ def fixed_width_records(
 
 
 def _in_blocks(
-    lines: Iterator[NumberedLine], options: ReadOptions, layout: FixedLayout
+    lines: Iterator[NumberedLine], options: ReadOptions, layout: FixedLayout, cells: _Cells
 ) -> Iterator[NumberedLine | RecordBlock]:
     """Yield the lines, and blocks in place of long runs of valid lines with one record code."""
     code_width = layout.code_width
@@ -128,7 +204,8 @@ def _in_blocks(
         for _, group in groupby(page, lambda line: line[1][:code_width]):
             run = list(group)
             try:
-                block = _block(run, options, layout) if len(run) >= _BLOCK_LINES_MIN else None
+                is_long = len(run) >= _BLOCK_LINES_MIN
+                block = _block(run, options, layout, cells) if is_long else None
             except ValueError:
                 block = None
             yield from [block] if block else run
@@ -150,7 +227,7 @@ def _pages(lines: Iterator[NumberedLine]) -> Iterator[list[NumberedLine]]:
 
 
 def _block(
-    run: list[NumberedLine], options: ReadOptions, layout: FixedLayout
+    run: list[NumberedLine], options: ReadOptions, layout: FixedLayout, cells: _Cells
 ) -> RecordBlock | None:
     """Read lines by column. If any is irregular, return None or raise `ValueError`."""
     codec, sizes = options.codec, [len(content) for _, content in run]
@@ -171,11 +248,7 @@ def _block(
     texts, fields, at = [text.ljust(width) for text in texts], {}, 0
     for column in columns:
         padded = map(itemgetter(slice(at, at := at + column.width)), texts)
-        cells = BatchColumn(list(map(_unpadded, padded, repeat(column))), Kind.TEXT)
-        cells.declared = CALCULATED * (column.is_number and not column.declared)
-        fields[column.name] = (
-            _NOTATION.parse_column(cells, column.declared) if column.declared else cells
-        )
+        fields[column.name] = cells.column(padded, column)
     line = run[0][0]
     return RecordBlock(line, line, Rows(len(run), fields), sum(sizes), source=run.__getitem__)
 
@@ -185,15 +258,9 @@ def _types(columns: Sequence[Column]) -> dict[str, str]:
     return {name: declared for name, declared in types.items() if recorded_type(declared)}
 
 
-def _decode_line(content: bytes, options: ReadOptions) -> str:
-    try:
-        return content.decode(options.codec).removesuffix("\n").removesuffix("\r")
-    except UnicodeDecodeError as error:
-        before = len(content[: error.start].decode(options.codec))
-        raise _InvalidLine(invalid_charset(options.charset, "byte sequence"), before + 1) from None
-
-
-def _parse_line(text: str, layout: FixedLayout, byte_charset: str) -> tuple[str, dict[str, Any]]:
+def _parse_line(
+    text: str, layout: FixedLayout, byte_charset: str, cells: _Cells
+) -> tuple[str, dict[str, Any]]:
     text, unit = _spread(text, byte_charset), "bytes" if byte_charset else "characters"
     if layout.trimmed:
         text = text.ljust(layout.code_width)
@@ -219,36 +286,30 @@ def _parse_line(text: str, layout: FixedLayout, byte_charset: str) -> tuple[str,
             cell = text[at : at + column.width]
             if byte_charset:
                 cell = cell.encode("latin-1").decode(byte_charset)
-            cell = _unpadded(cell, column)
-            fields[column.name] = _typed(cell, column.declared) if column.declared else cell
+            fields[column.name] = cells.value(cell, column)
         except UnicodeDecodeError:
             reason = "the column ends inside a character; check layout.widths"
             raise _InvalidLine(f"{column.name}: {reason}", at + 1) from None
         except ValueError as error:
-            raise _InvalidLine(f"{column.name}: {error}", at + 1) from None
+            reason = _OTHER_SETTINGS.sub("", str(error))
+            raise _InvalidLine(f"{column.name}: {reason}", at + 1) from None
         at += column.width
     return code, fields
 
 
-def _typed(text: str, declared: str) -> Any:
-    try:
-        return _NOTATION.parse(text, declared)
-    except ValueError as error:  # A fixed-width layout has none of the settings in the hint.
-        raise ValueError(str(error).partition("; check layout.")[0]) from None
-
-
 def _unpadded(text: str, column: Column) -> str:
-    if column.is_number:
-        number = text.strip(" ")
-        if not number:
-            return ""
-        if column.sign != "leading":
-            number = decimal_strings.with_leading_sign(number, column.sign)
-        try:
-            return decimal_strings.insert_implied_point(number, column.decimals)
-        except ValueError as error:
-            raise ValueError(f"{error}{_sign_hint(number)}") from None
-    return text.rstrip(column.pad) if column.align == "left" else text.lstrip(column.pad)
+    if not column.is_number:
+        return text.rstrip(column.pad) if column.align == "left" else text.lstrip(column.pad)
+    number = text.strip(" ")
+    has_final_sign = number and column.sign != "leading"
+    return decimal_strings.with_leading_sign(number, column.sign) if has_final_sign else number
+
+
+def _with_point(number: str, column: Column) -> str:
+    try:
+        return number and decimal_strings.insert_implied_point(number, column.decimals)
+    except ValueError as error:
+        raise ValueError(f"{error}{_sign_hint(number)}") from None
 
 
 def _sign_hint(number: str) -> str:
@@ -265,7 +326,8 @@ def format_fixed_width(rows: list[Any], layout: FixedLayout, charset: str = "utf
         byte_charset = _byte_charset(layout, charset)
     except UnreadableInput as error:
         raise data_error(str(error), field="charset") from None
-    text = "".join(_format_line(row, layout, byte_charset) + layout.line_end for row in rows)
+    types = FieldTypes(layout.dates)
+    text = "".join(_format_line(row, layout, byte_charset, types) + layout.line_end for row in rows)
     if layout.counts_bytes is None and charset in VARIABLE_WIDTH_CHARSETS and not text.isascii():
         for character in text:
             if len(character.encode(charset, "replace")) > 1:
@@ -278,7 +340,7 @@ def format_fixed_width(rows: list[Any], layout: FixedLayout, charset: str = "utf
     return text
 
 
-def _format_line(row: Any, layout: FixedLayout, byte_charset: str) -> str:
+def _format_line(row: Any, layout: FixedLayout, byte_charset: str, types: FieldTypes) -> str:
     if not isinstance(row, dict):
         raise data_error(
             "format fixed_width requires each document to be an object", field="format"
@@ -291,7 +353,10 @@ def _format_line(row: Any, layout: FixedLayout, byte_charset: str) -> str:
             f"{name}: this field is not a column in the layout; remove the field or add the column",
             field=name,
         )
-    line = "".join(_format_field(row.get(column.name), column, byte_charset) for column in columns)
+    line = "".join(
+        _format_field(row.get(column.name), column, layout, byte_charset, types)
+        for column in columns
+    )
     # Keep one space, because an empty line is skipped when reading.
     return line.rstrip(" ") or " " if layout.trimmed else line
 
@@ -309,20 +374,22 @@ def _columns(row: Mapping[str, Any], layout: FixedLayout) -> tuple[Column, ...]:
     return columns
 
 
-def _format_field(value: Any, column: Column, byte_charset: str) -> str:
+def _format_field(
+    value: Any, column: Column, layout: FixedLayout, byte_charset: str, types: FieldTypes
+) -> str:
     if value is None or value == "":
         return (" " if column.is_number else column.pad) * column.width
     try:
         if column.declared:
             value = (
-                _NOTATION.format(value, column.declared)
-                if column.is_number
+                types.format(value, column.declared)
+                if column.is_number or cell_kind(column.declared) in layout.dates.date_formats
                 else converted(converted(value, column.declared), "text")
             )
         if column.is_number:
             text = decimal_strings.remove_implied_point(
                 decimal_strings.shortest_decimal(value), column.decimals
-            )
+            ).replace(".", layout.decimal or ".")
             if column.sign != "leading":
                 text = decimal_strings.with_final_sign(text, column.sign)
         else:

@@ -15,6 +15,7 @@ from molecule.formats.column_kinds import (
     read_kind,
 )
 from molecule.formats.delimited.layout import CsvLayout, csv_layout
+from molecule.formats.delimited.table_layout import TableLayout, date_settings
 from molecule.formats.edi.layout import EdiLayout, edi_layout
 from molecule.formats.edi.standards import STANDARDS
 from molecule.formats.excel.layout import ExcelLayout, excel_layout
@@ -39,6 +40,7 @@ __all__ = [
 ]
 
 _WIDTH_MAX: Final = 100_000
+_NOTATION_SETTINGS: Final = ("decimal", "date_format", "date_time_format", "first_year")
 _LINE_ENDS: Final = {"lf": "\n", "crlf": "\r\n", "none": ""}
 
 
@@ -74,6 +76,10 @@ class FixedLayout:
     line_end: str = "\n"
     counts_bytes: bool | None = None
     """Whether widths count bytes instead of characters, or None if the layout does not say."""
+    decimal: str = ""
+    """The decimal mark, or "" to take it from the file and to write a point."""
+    dates: TableLayout = field(default_factory=TableLayout)
+    """The declared types of the columns, and the formats of dates."""
 
     @property
     def code_width(self) -> int:
@@ -183,7 +189,9 @@ def _parquet(settings: SettingsReader) -> ParquetLayout:
 
 
 def _fixed(settings: SettingsReader) -> FixedLayout:
-    settings.reject_unknown("columns", "records", "trimmed", "line_end", "widths")
+    settings.reject_unknown(
+        "columns", "records", "trimmed", "line_end", "widths", *_NOTATION_SETTINGS
+    )
     if settings.has("columns") == settings.has("records"):
         raise settings.error(
             "columns",
@@ -204,7 +212,11 @@ def _fixed(settings: SettingsReader) -> FixedLayout:
     pads = (column.pad for columns in records.values() for column in columns)
     if counts_bytes and not "".join((*records, *pads)).isascii():
         raise settings.error("widths", "`bytes` requires record codes and padding in ASCII")
-    return FixedLayout(records, trimmed, line_end, counts_bytes if settings.has("widths") else None)
+    decimal = settings.choice("decimal", (".", ","), ".") if settings.has("decimal") else ""
+    kinds = {one.name: one.declared for each in records.values() for one in each if one.declared}
+    dates = TableLayout(kinds=kinds, **date_settings(settings))
+    stated = counts_bytes if settings.has("widths") else None
+    return FixedLayout(records, trimmed, line_end, stated, decimal, dates)
 
 
 def _columns(settings: SettingsReader, name: str) -> tuple[Column, ...]:

@@ -1,8 +1,6 @@
 """Read a file as a process would, detecting the settings that are not given."""
 
 import base64
-import codecs
-import re
 from collections.abc import Callable, Generator, Iterator
 from dataclasses import dataclass, field
 from typing import Any, Final
@@ -20,16 +18,9 @@ from molecule.formats.records import (
     UnreadableInput,
 )
 from molecule.formats.schemas.json_schema import Schema
-from molecule.formats.text_input import marked_charset, peek
 from molecule.formats.xml.layout_detection import detect_layout
 
 _RECORD_BYTES_MAX: Final = 1024 * 1024
-_CHARSET_PROBE_BYTES: Final = 8 * 1024 * 1024
-_WESTERN: Final = "windows-1252"
-_NOT_WESTERN: Final = re.compile(rb"[\x00\x81\x8d\x8f\x90\x9d]|[\x80-\xff]{4}")
-"""Bytes that Windows-1252 lacks, or a word without ASCII letters, as in Cyrillic or Japanese."""
-_UTF8_CHARACTER: Final = re.compile(rb"[\xc2-\xc5][\x80-\xbf]|[\xe0-\xef][\x80-\xbf]{2}")
-_NON_ASCII_WORD: Final = re.compile(rb"[A-Za-z]{0,20}[\x80-\xff][A-Za-z\x80-\xff]{0,20}")
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,8 +46,8 @@ class Settings:
     rejected_max: int | None = None
     """The number of invalid records after which reading stops."""
     schema: Schema | None = None
-    guesses_charset: bool = False
-    """Whether to read a CSV file as Windows-1252, with a warning, if its bytes suggest that."""
+    is_sample: bool = False
+    """Whether to show text that a process must give a type, with a warning."""
 
 
 @dataclass(slots=True)
@@ -123,40 +114,19 @@ def _options(source: Source, settings: Settings) -> tuple[ReadOptions, dict[str,
         settings.file_bytes_max if is_whole else _RECORD_BYTES_MAX
     )
     parsed = read_layout(format_, layout, settings.schema)
-    may_guess = settings.guesses_charset and format_ == "csv"
-    word = _western_word(_content(source, compression, members)[1]) if may_guess else ""
     options = ReadOptions(
         format_,
-        _WESTERN if word else settings.charset,
+        settings.charset,
         compression,
         bytes_max,
         parsed,
         members=members,
         schema=settings.schema,
         limit_setting="file_bytes_max" if is_whole else "record_bytes_max",
+        reopen=source.chunks,
+        is_sample=settings.is_sample,
     )
-    if word:
-        options.report.warn(
-            f'the file is not UTF-8, so it was read as {_WESTERN}: check that "{word}" is spelled '
-            f"correctly; a process needs `charset: {_WESTERN}`, or the file's real encoding"
-        )
     return options, layout
-
-
-def _western_word(chunks: Iterator[bytes]) -> str:
-    """Return the first word with a non-ASCII character, if the text is probably Windows-1252."""
-    first, _, is_complete = peek(chunks, len, _CHARSET_PROBE_BYTES)
-    content = b"".join(first)
-    if marked_charset(content) or _NOT_WESTERN.search(content):
-        return ""
-    try:
-        codecs.getincrementaldecoder("utf-8")().decode(content, is_complete)
-    except UnicodeDecodeError as error:
-        # Another charset would garble the good rows of a UTF-8 file that has a damaged one.
-        if not _UTF8_CHARACTER.search(content):
-            word = _NON_ASCII_WORD.search(content, max(0, error.start - 20))
-            return word[0].decode(_WESTERN) if word else ""
-    return ""
 
 
 def _first_content(source: Source, compression: str, members: str) -> tuple[str, bytes]:

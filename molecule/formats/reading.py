@@ -7,8 +7,8 @@ and Parquet keep their index at the end, so the whole compressed file is held.
 """
 
 import re
-from collections.abc import Iterable, Iterator, Mapping
-from contextlib import suppress
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import closing, suppress
 from dataclasses import replace
 from itertools import chain
 from typing import Any, Final
@@ -45,9 +45,11 @@ from molecule.formats.records import (
     ReadOptions,
     ReadResult,
     Record,
+    Rereader,
     UnreadableInput,
 )
 from molecule.formats.streaming.json_items import json_items, trailing_comma
+from molecule.formats.streaming.rereading import InputRereader
 from molecule.formats.text_input import (
     NumberedLine,
     detect_cr_lines,
@@ -56,6 +58,7 @@ from molecule.formats.text_input import (
     peek,
     select_charset,
     transcode_to_utf8,
+    valid_text,
 )
 from molecule.formats.xml.reading import xml_records
 from molecule.model.codec import lossless_json
@@ -68,6 +71,7 @@ _LIST_BYTES: Final = 80
 _ITEM_BYTES: Final = 40
 """The estimated memory overhead of a document and of its parts, excluding their text."""
 _JSON_START_BYTES: Final = 4096
+_LINE_FORMATS: Final = frozenset({"csv", "fixed_width", "json_lines", LINES})
 _CONTAINERS: Final = (dict, list)
 _TRAILING_COMMA: Final = re.compile(r",\s*([\]}])")
 _JSON_MISTAKES: Final[Mapping[tuple[str, ...], str]] = {
@@ -96,8 +100,32 @@ def read(chunks: Iterable[bytes], options: ReadOptions) -> Iterator[ReadResult]:
     """Return an iterator over the records in the input. Raises `UnreadableInput`."""
     if options.compression == "zip":
         return zip_records(chunks, options, read)
-    plain = time_limit.checked(decompress(chunks, options.compression))
-    return _conformed(_parse(plain, options), options)
+    return _conformed(_read_file(chunks, options), options)
+
+
+def _read_file(chunks: Iterable[bytes], options: ReadOptions) -> Iterator[ReadResult]:
+    with closing(InputRereader(chunks, options, read)) as source:
+        is_text = options.format in _LINE_FORMATS or isinstance(options.layout, JsonLayout)
+        if is_text and options.refuses_early:
+            _check_charset(source, options)
+        if options.format not in ("csv", "fixed_width"):
+            source.release()
+        yield from _parse(_decompressed(source.chunks(), options), options, source)
+
+
+def _decompressed(chunks: Iterable[bytes], options: ReadOptions) -> Iterable[bytes]:
+    return time_limit.checked(decompress(chunks, options.compression))
+
+
+def _check_charset(source: Rereader, options: ReadOptions) -> None:
+    """Decode the whole input. A damaged archive still yields the records before the damage."""
+
+    def intact() -> Iterator[bytes]:
+        with suppress(UnreadableInput):
+            yield from _decompressed(source.again(), options)
+
+    for _ in valid_text(*select_charset(intact(), options)):
+        pass
 
 
 def _conformed(records: Iterator[ReadResult], options: ReadOptions) -> Iterator[ReadResult]:
@@ -109,7 +137,7 @@ def _conformed(records: Iterator[ReadResult], options: ReadOptions) -> Iterator[
     return RecordConformer(options.schema, options).conform(records)
 
 
-def _parse(plain: Iterable[bytes], options: ReadOptions) -> Iterator[ReadResult]:
+def _parse(plain: Iterable[bytes], options: ReadOptions, source: Rereader) -> Iterator[ReadResult]:
     layout = options.layout
     if isinstance(layout, XmlLayout):
         return _read_xml(plain, options, layout)
@@ -123,21 +151,25 @@ def _parse(plain: Iterable[bytes], options: ReadOptions) -> Iterator[ReadResult]
         return parquet_records(plain, options)
     if options.format == "bytes":
         return _single_record(plain, options)
-    return _read_text(plain, options)
+    return _read_text(plain, options, source)
 
 
 def read_rest(
-    beginning: Iterable[bytes], rest: Iterable[bytes], line: int, options: ReadOptions
+    chunks_from: Callable[[int], Iterator[bytes]],
+    rest: Iterable[bytes],
+    start: tuple[int, int],
+    options: ReadOptions,
 ) -> Iterator[ReadResult]:
-    """Read the records of an uncompressed, line-based input from line number `line` on.
+    """Read the records of an uncompressed, line-based input from a later line on.
 
-    `rest` is the input from that line. `beginning` is the input from its start, and is read only
-    far enough to detect the charset and structure. Records are numbered from 0.
+    `start` has the offset and the number of that line, and `rest` is the input from there. The
+    start of the input is read only far enough to detect its structure. Records are numbered from 0.
     """
-    beginning, options = select_charset(beginning, options)
-    records = _read_lines(
-        _numbered_lines(beginning, options), options, _numbered_lines(rest, options, line)
-    )
+    offset, line = start
+    source = InputRereader((), replace(options, reopen=lambda: chunks_from(0)), read)
+    beginning, options = select_charset(source.again(), options)
+    resumed = _numbered_lines(valid_text(rest, options, offset), options, line)
+    records = _readers(options).lines(_numbered_lines(beginning, options), options, source, resumed)
     return _conformed(records, options)
 
 
@@ -152,7 +184,9 @@ def _read_xml(
     yield from xml_records(plain, options, layout)
 
 
-def _read_text(chunks: Iterable[bytes], options: ReadOptions) -> Iterator[ReadResult]:
+def _read_text(
+    chunks: Iterable[bytes], options: ReadOptions, source: Rereader
+) -> Iterator[ReadResult]:
     plain, options = select_charset(chunks, options)
     layout = options.layout
     if options.format == "json" and layout is None and options.schema is not None:
@@ -160,7 +194,7 @@ def _read_text(chunks: Iterable[bytes], options: ReadOptions) -> Iterator[ReadRe
         plain = chain(start, rest)
         layout = JsonLayout(()) if b"".join(start).lstrip().startswith(b"[") else None
     if isinstance(layout, JsonLayout):
-        yield from json_items(plain, options, layout.record, _json_problem)
+        yield from json_items(valid_text(plain, options), options, layout.record, _json_problem)
     elif options.format in {"json", "text"}:
         yield from _single_record(plain, options)
     elif isinstance(layout, EdiLayout):
@@ -168,11 +202,12 @@ def _read_text(chunks: Iterable[bytes], options: ReadOptions) -> Iterator[ReadRe
     elif isinstance(layout, Hl7Layout):
         yield from hl7_records(plain, options, layout)
     elif isinstance(layout, FixedLayout) and not layout.line_end:
-        yield from fixed_width_records(unterminated_lines(plain, options, layout), options, layout)
+        lines = unterminated_lines(valid_text(plain, options), options, layout)
+        yield from _readers(options).lines(lines, options, source)
     else:
         quote = _csv_layout(options).quote if options.format == "csv" else ""
-        plain, options.report.has_cr_lines = detect_cr_lines(plain, quote)
-        yield from _read_lines(_numbered_lines(plain, options), options)
+        plain, options.report.has_cr_lines = detect_cr_lines(valid_text(plain, options), quote)
+        yield from _readers(options).lines(_numbered_lines(plain, options), options, source)
 
 
 def _numbered_lines(
@@ -186,11 +221,13 @@ def _numbered_lines(
     return enumerate(chain.from_iterable(groups), first)
 
 
-def _read_lines(
+def read_lines(
     from_start: Iterator[NumberedLine],
     options: ReadOptions,
+    source: Rereader,
     resumed: Iterator[NumberedLine] | None = None,
 ) -> Iterator[ReadResult]:
+    """Read the records of a line-based format, from `resumed` if that is set."""
     if options.format == "json_lines":
         return _json_lines(resumed or from_start, options)
     if options.format == "mt940":
@@ -200,12 +237,12 @@ def _read_lines(
     if options.format == LINES:
         return _text_lines(resumed or from_start, options)
     if isinstance(options.layout, FixedLayout):
-        return fixed_width_records(resumed or from_start, options, options.layout)
-    return _readers(options).csv(from_start, options, _csv_layout(options), resumed)
+        return fixed_width_records(resumed or from_start, options, options.layout, source)
+    return csv_records(from_start, options, _csv_layout(options), source, resumed)
 
 
 def _readers(options: ReadOptions) -> Readers:
-    return options.readers or Readers(csv_records, edi_records, excel_records)
+    return options.readers or Readers(read_lines, edi_records, excel_records)
 
 
 def _csv_layout(options: ReadOptions) -> CsvLayout:
@@ -300,12 +337,8 @@ def _text_lines(raw_lines: Iterator[NumberedLine], options: ReadOptions) -> Iter
             reason = f"the line is longer than {options.size_limit()}"
             yield BadRecord(number, line, reason, content)
             continue
-        try:
-            text = content.decode(options.codec).removesuffix("\n").removesuffix("\r")
-            yield Record(number, line, text, len(content))
-        except UnicodeDecodeError as error:
-            reason = invalid_charset(options.charset, f"at byte {error.start} of the line")
-            yield BadRecord(number, line, reason, content)
+        text = content.decode(options.codec, "replace").removesuffix("\n").removesuffix("\r")
+        yield Record(number, line, text, len(content), "", NO_TYPES, content)
 
 
 def _single_record(chunks: Iterable[bytes], options: ReadOptions) -> Iterator[ReadResult]:

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import AbstractContextManager
 from dataclasses import dataclass, field, replace
-from typing import IO, Any, Final
+from typing import IO, Any, Final, Protocol
 
 from molecule.data.rows.row_batches import Rows
 from molecule.formats.layouts import Layout
@@ -91,9 +91,25 @@ class ReadReport:
 class Readers:
     """The readers that detect an input's structure, with the arguments of the standard ones."""
 
-    csv: Callable[..., Iterator[ReadResult]]
+    lines: Callable[..., Iterator[ReadResult]]
     edi: Callable[..., Iterator[ReadResult]]
     excel: Callable[..., Iterator[ReadResult]]
+
+
+class Rereader(Protocol):
+    """Reads the current input again from its start, without moving its first reader."""
+
+    def again(self) -> Iterator[bytes]:
+        """Yield the input's bytes."""
+        ...
+
+    def records(self, layout: Layout) -> Iterator[ReadResult]:
+        """Read all records with another layout, and without the schema."""
+        ...
+
+    def release(self) -> None:
+        """Declare that the input will not be read again."""
+        ...
 
 
 @dataclass(frozen=True, slots=True)
@@ -121,6 +137,16 @@ class ReadOptions:
     """The schema to which the records are conformed. `layout` must have been read with it."""
     limit_setting: str = field(default="", compare=False, repr=False)
     """The setting of the connection that `record_bytes_max` comes from, if there is one."""
+    reopen: Callable[[], Iterator[bytes]] | None = field(default=None, compare=False, repr=False)
+    """Returns the input again. Without it, a reader that may need a second pass keeps a copy."""
+    refuses_early: bool = False
+    """True if the caller acts on each record, so a file must be refused before its first one."""
+    is_literal: bool = False
+    """True to take a table's rows and cells as they are written, except where the layout says."""
+    is_sample: bool = False
+    """True if the records only show what a file contains, so text needs no type yet."""
+    on_progress: Callable[[], None] = field(default=lambda: None, compare=False, repr=False)
+    """Is called regularly while a reader examines the input without yielding records."""
 
     def size_limit(self, unit: str = "bytes") -> str:
         """Return the words for `record_bytes_max` in a message, with the way to raise it."""

@@ -51,9 +51,11 @@ class ResumableRecords:
     def __iter__(self) -> Iterator[ReadResult]:
         start, boundaries = self._start, self._boundaries
         if start.offset:
-            records = read_rest(self._chunks(0), self._rest(), start.lines + 1, self._options)
+            records = read_rest(
+                self._chunks, self._rest(), (start.offset, start.lines + 1), self._options
+            )
         else:
-            records = read(self._rest(), self._options)
+            records = read(self._rest(), replace(self._options, reopen=lambda: self._chunks(0)))
         for record in records:
             number = record.number + start.records
             while boundaries and boundaries[0].lines < record.line:

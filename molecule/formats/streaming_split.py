@@ -85,9 +85,8 @@ class PartReader:
         self.cursor = cursor
         self.report = options.report
         self._document = document
-        self._source = ResumableRecords(
-            chunks, replace(options, readers=cursor.readers), cursor.mark
-        )
+        options = replace(options, readers=cursor.readers, refuses_early=cursor == START)
+        self._source = ResumableRecords(chunks, options, cursor.mark)
         self._records = self._records_from(cursor.next)
         self._read_error: UnreadableInput | None = None
 

@@ -30,10 +30,9 @@ _BYTE_ORDER_MARKS: Final[Mapping[bytes, str]] = {
     codecs.BOM_UTF16_LE: "utf-16",
     codecs.BOM_UTF16_BE: "utf-16",
 }
-_UNMARKED_UTF16: Final[Mapping[bytes, re.Pattern[bytes]]] = {
-    codecs.BOM_UTF16_LE: re.compile(rb"(?:[\t-~]\0){4}"),
-    codecs.BOM_UTF16_BE: re.compile(rb"(?:\0[\t-~]){4}"),
-}
+_UNMARKED_UTF16: Final = re.compile(rb"(?:[\t-~]\0){4}|(?:\0[\t-~]){4}")
+"""Such text is valid in most other charsets, so decoding it would not fail."""
+_JSON_FORMATS: Final = ("json", "json_lines")
 _CHARSET_PROBE_BYTES: Final = 10
 _LINE_PROBE_BYTES: Final = 64 * 1024
 _GROUP_BYTES: Final = 256 * 1024
@@ -81,13 +80,15 @@ def select_charset(
     if options.format == "csv" and not options.is_text:
         _require_uncompressed(beginning[:_CHARSET_PROBE_BYTES])
     is_text = options.format == "text"
-    if not options.is_text and (not is_text or options.charset == "utf-16"):
-        missing = (mark for mark, start in _UNMARKED_UTF16.items() if start.match(beginning))
-        beginning = next(missing, b"") + beginning
+    if not options.is_text and _UNMARKED_UTF16.match(beginning):
+        if options.charset == "utf-16":
+            beginning = (codecs.BOM_UTF16_LE if beginning[0] else codecs.BOM_UTF16_BE) + beginning
+        elif not is_text:
+            raise UnreadableInput("the text has zero bytes, as in UTF-16; set `charset: utf-16`")
     charset = marked_charset(beginning)
     if charset:
         options.report.detected["charset"] = charset
-    elif options.format in {"json", "json_lines"}:
+    elif options.format in _JSON_FORMATS:
         charset = "utf-8"
     options = replace(options, charset=charset or options.charset)
     if not is_text:
@@ -97,8 +98,6 @@ def select_charset(
         rest = (chunk.replace(b"\x15", b"\x25") for chunk in rest)  # z/OS ends lines with NL.
     if options.charset in TRANSCODED_CHARSETS:
         return transcode_to_utf8(rest, options.charset), options
-    if options.charset not in {"utf-8", "ascii"}:
-        return _warn_if_utf8(rest, options), options
     return rest, options
 
 
@@ -110,46 +109,39 @@ def _require_uncompressed(beginning: bytes) -> None:
         )
 
 
-def _warn_if_utf8(chunks: Iterator[bytes], options: ReadOptions) -> Iterator[bytes]:
-    """Pass the chunks through. Text in a single-byte charset is almost never valid UTF-8."""
-    decoder, is_ascii = codecs.getincrementaldecoder("utf-8")(), True
-    for chunk in chunks:
-        yield chunk
-        try:
-            is_ascii &= decoder.decode(chunk).isascii()
-        except UnicodeDecodeError:
-            yield from chunks
-            return
-    if not is_ascii:
-        options.report.warn(
-            f"the bytes are valid UTF-8, but `charset` is {options.charset}, so characters "
-            "outside ASCII are probably garbled; set `charset: utf-8`"
-        )
-
-
 def invalid_charset(charset: str, where: str) -> str:
     """Return the reason for rejecting bytes that are invalid in the charset."""
-    reason = f"invalid {charset} {where}"
-    if charset in TRANSCODED_CHARSETS:
-        return reason
     example = "windows-1252" if charset == "utf-8" else "utf-8"
-    return f"{reason}; set `charset` to the file's encoding, such as {example}"
+    return f"invalid {charset} {where}; set `charset` to the file's encoding, such as {example}"
 
 
 def transcode_to_utf8(chunks: Iterable[bytes], charset: str) -> Iterator[bytes]:
-    """Transcode the input from `charset` to UTF-8.
+    """Transcode the input from `charset` to UTF-8. Raises `UnreadableInput`."""
+    return (text.encode() for _, text in _decoded(chunks, charset))
 
-    An unpaired UTF-16 surrogate is passed through as invalid UTF-8, so only its own record fails.
-    """
-    decoder = codecs.getincrementaldecoder(charset)("surrogatepass")
+
+def valid_text(chunks: Iterable[bytes], options: ReadOptions, offset: int = 0) -> Iterator[bytes]:
+    """Pass on the result of `select_charset`. Raises `UnreadableInput` at an invalid byte."""
+    if options.is_text or options.readers or options.charset in TRANSCODED_CHARSETS:
+        return iter(chunks)
+    fix = "save the file as UTF-8, as JSON requires" if options.format in _JSON_FORMATS else ""
+    return (chunk for chunk, _ in _decoded(chunks, options.charset, offset, fix))
+
+
+def _decoded(
+    chunks: Iterable[bytes], charset: str, offset: int = 0, fix: str = ""
+) -> Iterator[tuple[bytes, str]]:
+    """Yield each chunk with its text."""
+    decoder = codecs.getincrementaldecoder(charset)()
     try:
         for chunk in chunks:
-            yield decoder.decode(chunk).encode("utf-8", "surrogatepass")
-        yield decoder.decode(b"", final=True).encode("utf-8", "surrogatepass")
+            offset += len(chunk)
+            yield chunk, decoder.decode(chunk)
+        decoder.decode(b"", final=True)
     except UnicodeDecodeError as error:
-        raise UnreadableInput(f"invalid {charset}: {error.reason}") from None
-    except UnicodeError as error:  # UTF-16 without a byte order mark
-        raise UnreadableInput(f"invalid {charset}: {error}") from None
+        where = f"at byte {offset - len(error.object) + error.start}"
+        reason = f"invalid {charset} {where}; {fix}" if fix else invalid_charset(charset, where)
+        raise UnreadableInput(reason) from None
 
 
 def detect_cr_lines(chunks: Iterable[bytes], quote: str = "") -> tuple[Iterator[bytes], bool]:

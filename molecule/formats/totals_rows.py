@@ -2,8 +2,8 @@
 
 import math
 import re
-from collections.abc import Iterable, Mapping, Sequence
-from itertools import islice, zip_longest
+from collections.abc import Mapping, Sequence
+from itertools import zip_longest
 from typing import Final
 
 from molecule.data.rows.columns import Column
@@ -14,10 +14,6 @@ _LABEL: Final = re.compile(
 _NOTATIONS: Final = (str.maketrans("", "", ", '"), str.maketrans(",", ".", ". '"))
 """Translations to Python's notation, for a decimal point and for a decimal comma."""
 _PENDING_BYTES_MAX: Final = 32 * 1024
-FOOTER_ROWS_SEEN: Final = 4
-"""The number of last rows that `notes_warning` examines."""
-_NOTE_CELLS_MAX: Final = 2
-_NOTE_WORDS_MIN: Final = 3
 
 
 def has_totals_label(fields: Sequence[str]) -> bool:
@@ -36,31 +32,6 @@ def may_be_totals(fields: Sequence[str]) -> bool:
 
 def _is_number(text: str) -> bool:
     return not all(math.isnan(_sum(text, notation)) for notation in (0, 1))
-
-
-def notes_warning(from_end: Iterable[tuple[int, Sequence[str]]], width: int, unit: str) -> str:
-    """Return a warning if a table ends in notes, with or without totals above them, or else "".
-
-    `from_end` starts with the last row. Each is its number, in `unit`, and its fields.
-    """
-    notes: list[int] = []
-    for count, (number, fields) in enumerate(islice(from_end, FOOTER_ROWS_SEEN), start=1):
-        filled = sum(bool(text.strip()) for text in fields)
-        if count > 1 and filled > 1 and has_totals_label(fields):
-            return (
-                f"{unit} {number} looks like a row of totals with notes below it, but is read as "
-                f"a record; set layout.footer_rows to {count} to skip them, or to 0 to confirm this"
-            )
-        if filled > _NOTE_CELLS_MAX or filled >= width:
-            if notes and len(notes) == count - 1:
-                return (
-                    f"{unit} {notes[-1]} looks like a note, but is read as a record; set "
-                    f"layout.footer_rows to {len(notes)} to skip it, or to 0 to confirm this"
-                )
-            break
-        if filled == 1 and len(" ".join(fields).split()) >= _NOTE_WORDS_MIN:
-            notes.append(number)
-    return ""
 
 
 class ColumnSums:
@@ -87,13 +58,16 @@ class ColumnSums:
         if self._pending_bytes > _PENDING_BYTES_MAX:
             self._add_pending()
 
-    def are_in(self, fields: Sequence[str]) -> bool:
-        """Return whether a row holds only sums of the two or more rows added, and any label."""
+    def are_in(self, fields: Sequence[str], *, zero: bool = True) -> bool:
+        """Return whether a row holds only sums of the two or more rows added, and any label.
+
+        Without `zero`, a row of zeros does not count.
+        """
         self._add_pending()
         filled = [(at, text) for at, text in enumerate(fields) if text.strip()]
         if filled and not _is_number(filled[0][1]):
             del filled[0]
-        if self._rows <= 1 or not filled:
+        if self._rows <= 1 or not any(zero or _sum(text, 0) for _, text in filled):
             return False
         return any(
             all(

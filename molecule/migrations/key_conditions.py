@@ -3,7 +3,8 @@
 Those releases told null from missing, so `"p-" & (ref ?? id)` was the same key for many records. A
 record that such a key has protected gets a new key today, and would be sent again. So does one
 whose key has a text that was built where no `map` can keep its former spelling. They also
-sent the effect key in place of a step's own `Idempotency-Key`.
+sent the effect key in place of a step's own `Idempotency-Key`, and read an Excel code without its
+leading zeros and a merged cell as null.
 """
 
 import re
@@ -47,7 +48,7 @@ _SPELLING: Final = ("&", "$string", "$serialize")
 def may_have_any(package: bytes) -> bool:
     """Return False if a package certainly has no such key, without parsing it."""
     operations = "|".join((_CONDITION, *map(re.escape, _SPELLING))).encode()
-    operations += rb"|data\.hash"
+    operations += rb"|data\.hash|excel"
     has_header = _HEADER.encode() in package.lower()
     if re.search(_RETURNS.encode(), package, re.IGNORECASE):
         return True
@@ -66,6 +67,19 @@ def find(process: YamlNode) -> Iterator[str]:
             if is_lost or _depends_on_empty_values(sources, is_compared=name == "compare"):
                 owner = f"step {text(part, 'id')}" if index else "trigger"
                 yield f"`{name}` in {owner}"
+
+
+def from_workbooks(process: YamlNode) -> Iterator[str]:
+    """Yield each key of a process that reads a workbook."""
+    trigger, steps = process.items.get("trigger", process), list(steps_in(process))
+    is_after_read = False
+    for index, part in enumerate((trigger, *steps)):
+        is_write = text(part, "type").endswith(("write", "put", "publish", "combine"))
+        is_after_read |= text(part, "format") == "excel" and not is_write
+        names = (*_KEY_FIELDS, *_OWN_KEY_FIELDS.get(text(part, "type"), ()))
+        for name in filter(part.items.__contains__, names) if is_after_read else ():
+            if text(part, name) != "none":
+                yield f"`{name}` in {f'step {text(part, "id")}' if index else 'trigger'}"
 
 
 def own_headers(process: YamlNode) -> Iterator[str]:

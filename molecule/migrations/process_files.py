@@ -424,7 +424,7 @@ def _migrate_setting(
     value = written if written is not None else old_default if setting.applies(part) else None
     respell = setting.respelled.get(str(value))
     new = respell(part) if respell else value
-    is_dropped = new is None or setting.name in removed_settings.FIELDS
+    is_dropped = new is None or keys[-1] in removed_settings.FIELDS
     may_fail = is_dropped and bool(setting.caution) and value in ("warn", "process")
     # A new error must not send a record down another path unnoticed.
     if (value in setting.held and setting.matters(part)) or (may_fail and part.hides_errors):
@@ -440,6 +440,8 @@ def _migrate_setting(
     if is_dropped:
         if setting.name in part.node.items:
             editor.delete(part, setting.name)
+        elif written is not None:
+            editor.delete(replace(part, path=(*part.path, *keys[:-1])), keys[-1])
     elif new is not None and new != written:
         editor.set(part, keys, new)
 

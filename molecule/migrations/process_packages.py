@@ -40,6 +40,7 @@ _CASCADES_NOTE: Final = (
     "writer refills such a table, add `table_rules: cascade`"
 )
 _NEW_KEYS: Final = "may now give another key where a field is null or missing"
+_NEW_CELLS: Final = "may now give another key where a cell is merged or shows leading zeros"
 _NEW_HEADER: Final = "now sends its own `Idempotency-Key` instead of the effect key"
 _NEW_COLUMNS: Final = (
     "now adds its returned columns, unless it has `output: keep`, to documents that a later step "
@@ -163,6 +164,9 @@ def _unkept_keys(files: Mapping[str, str]) -> Iterator[str]:
         is_examined = path.startswith("processes/") and key_conditions.CHECKED not in text
         if is_examined and (root := process_files.load_stored(text)):
             yield from (f"{one} of {path} {_NEW_KEYS}" for one in key_conditions.find(root))
+            yield from (
+                f"{one} of {path} {_NEW_CELLS}" for one in key_conditions.from_workbooks(root)
+            )
             yield from (
                 f"{one} of {path} {_NEW_HEADER}" for one in key_conditions.own_headers(root)
             )

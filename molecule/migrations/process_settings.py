@@ -507,6 +507,7 @@ SETTINGS: Final = (
         matters=_may_read_mapped_bytes,
     ),
     Setting("xml_declaration", ("data.hash", "data.sign", "pgp.sign"), held=("keep",)),
+    Setting("layout.text_formulas", (), held=("keep",)),
     Setting("repeated_keys", _MESSAGES, "split", held=("split",), matters=_may_split_batches),
     Setting(
         "time_offsets",

@@ -1,7 +1,8 @@
-"""Read a batch of a streaming `split` again as release 0.2.0 read it.
+"""Read a batch of a streaming `split` again as the release that stored its checkpoint read it.
 
-A checkpoint refers to the documents of its batch by index. That release detected no titles, totals,
-cover sheets or wrapped lines, so today's readers would return other documents for the same range.
+A checkpoint refers to the documents of its batch by index, and today's readers may return other
+documents for the same range. Release 0.2.0 detected no titles, totals, cover sheets or wrapped
+lines. Releases up to 0.8.0 took rows and cells literally, and rejected each undecodable row alone.
 """
 
 import csv
@@ -20,16 +21,21 @@ from molecule.formats.excel.archive_limits import check_archive
 from molecule.formats.excel.layout import ExcelLayout
 from molecule.formats.excel.reading import SheetReader, excel_records
 from molecule.formats.excel.workbook import Row, Sheet
-from molecule.formats.records import BadRecord, Readers, ReadOptions, ReadResult, Record
+from molecule.formats.reading import read_lines
+from molecule.formats.records import BadRecord, Readers, ReadOptions, ReadResult, Record, Rereader
 from molecule.formats.text_input import NumberedLine
 
 _KEY: Final = "legacy"
 """The key that tells such a batch from others. Release 0.2.0 did not write it."""
+_LITERAL_KEY: Final = "literal"
+"""Releases up to 0.8.0 did not write this key."""
 
 
 def readers_of(frame: Mapping[str, Any]) -> Readers | None:
     """Return the readers for the batch of a stored frame, or None for the standard ones."""
-    return Readers(_csv_records, _edi_records, _excel_records) if frame.get(_KEY, True) else None
+    if frame.get(_KEY, True):
+        return _READERS_OF_0_2
+    return _READERS_OF_0_8 if frame.get(_LITERAL_KEY, True) else None
 
 
 def mark_numbers(cursor: Sequence[int]) -> Sequence[int]:
@@ -39,7 +45,47 @@ def mark_numbers(cursor: Sequence[int]) -> Sequence[int]:
 
 def readers_entry(readers: Readers | None) -> dict[str, bool]:
     """Return the entry with which a later checkpoint of the batch keeps its readers."""
-    return {_KEY: readers is not None}
+    return {_KEY: readers is _READERS_OF_0_2, _LITERAL_KEY: readers is not None}
+
+
+def _literal_lines(
+    lines: Iterator[NumberedLine],
+    options: ReadOptions,
+    source: Rereader,
+    resumed: Iterator[NumberedLine] | None = None,
+) -> Iterator[ReadResult]:
+    for record in read_lines(lines, replace(options, is_literal=True), source, resumed):
+        try:
+            record.content.decode(options.codec)
+        except UnicodeDecodeError:
+            yield BadRecord(
+                record.number,
+                record.line,
+                f"invalid {options.charset}",
+                record.content,
+                part=record.part,
+                is_continued=record.is_continued,
+            )
+        else:
+            yield record
+
+
+def _literal_excel(
+    chunks: Iterable[bytes], options: ReadOptions, layout: ExcelLayout
+) -> Iterator[ReadResult]:
+    return excel_records(chunks, replace(options, is_literal=True), layout)
+
+
+def _plain_lines(
+    lines: Iterator[NumberedLine],
+    options: ReadOptions,
+    source: Rereader,
+    resumed: Iterator[NumberedLine] | None = None,
+) -> Iterator[ReadResult]:
+    if options.format != "csv":
+        return _literal_lines(lines, options, source, resumed)
+    layout = options.layout if isinstance(options.layout, CsvLayout) else CsvLayout()
+    return _csv_records(lines, options, layout, resumed)
 
 
 def _csv_records(
@@ -50,7 +96,7 @@ def _csv_records(
 ) -> Iterator[ReadResult]:
     """Yield each plain row as a record."""
     bytes_max = options.record_bytes_max
-    dialect = Dialect(layout.delimiter or ",", layout.quote, options.charset, options.codec)
+    dialect = Dialect(layout.delimiter or ",", layout.quote, options.codec)
     csv.field_size_limit(max(csv.field_size_limit(), bytes_max))
 
     def split(row: list[NumberedLine]) -> tuple[int, bytes, list[str]]:
@@ -105,6 +151,7 @@ def _rejected(raw: RawSegment) -> RawSegment:
 def _excel_records(
     chunks: Iterable[bytes], options: ReadOptions, layout: ExcelLayout
 ) -> Iterator[ReadResult]:
+    options = replace(options, is_literal=True)
     return excel_records(chunks, options, replace(layout, skips_title=False), _SheetReader)
 
 
@@ -143,3 +190,7 @@ class _SheetReader(SheetReader):
         if any(cell.value is not None and at not in columns for at, cell in enumerate(cells)):
             return BadRecord(number, line, self._outside, self._row_text(cells))
         return super()._record(number, line, cells, columns)
+
+
+_READERS_OF_0_2: Final = Readers(_plain_lines, _edi_records, _excel_records)
+_READERS_OF_0_8: Final = Readers(_literal_lines, edi_records, _literal_excel)

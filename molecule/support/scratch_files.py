@@ -16,6 +16,7 @@ from molecule.model.errors import StepError
 from molecule.support import positional_io
 
 _MEMORY_BYTES_MAX: Final = 64 * 1024 * 1024
+_COPY_MEMORY_BYTES_MAX: Final = 16 * 1024 * 1024
 _PAGE_BYTES: Final = 32 * 1024
 _STORED_PAGE_BYTES: Final = _PAGE_BYTES + 16
 _NONCE_BYTES: Final = 12
@@ -67,6 +68,37 @@ class EncryptedFile:
             self._file.fileno(), _STORED_PAGE_BYTES, number * _STORED_PAGE_BYTES
         )
         return self._cipher.decrypt(self._nonces[number], stored, None)
+
+
+class ScratchCopy:
+    """Bytes that can be appended and read again. Only their start is in memory."""
+
+    def __init__(self) -> None:
+        self._start = bytearray()
+        self._rest: EncryptedFile | None = None
+        self.size = 0
+
+    def append(self, content: bytes) -> None:
+        """Add the next bytes. Raises `StepError` if the disk is full."""
+        if len(self._start) < _COPY_MEMORY_BYTES_MAX:
+            self._start += content
+        else:
+            with _disk_errors():
+                self._rest = self._rest or EncryptedFile()
+                self._rest.write(self._rest.size, content)
+        self.size += len(content)
+
+    def read(self, offset: int, length: int) -> bytes:
+        """Return up to `length` bytes, and at least one before the end."""
+        if self._rest is None or offset < len(self._start):
+            return bytes(self._start[offset : offset + length])
+        return self._rest.read(offset - len(self._start), length)
+
+    def close(self) -> None:
+        """Release the memory and the disk space."""
+        if self._rest is not None:
+            self._rest.close()
+        self._start, self._rest, self.size = bytearray(), None, 0
 
 
 class FileHandle(io.RawIOBase):

@@ -81,8 +81,24 @@ def test_a_restored_excel_batch_has_the_rows_that_the_release_read(rows, layout,
         assert [record.value for record in records if isinstance(record, Record)] == expected
 
 
+@pytest.mark.parametrize(
+    ("format_", "content", "restored"),
+    [
+        ("csv", b"k;n\nA;1.250\nB;2,5\n\xfc;3\nC;4\n", [("A", 1.25), ("C", 4)]),
+        ("csv", b"k;n\nA;1\nSubtotal;1\nB;2\n", [("A", 1), ("Subtotal", 1), ("B", 2)]),
+        ("excel", a_book(["k", "n"], ["A", "2,5"], ["Total", 9]), [("Total", 9)]),
+    ],
+    ids=["notation and charset", "subtotal", "excel"],
+)
+def test_a_batch_of_release_0_8_has_the_rows_that_it_read(format_, content, restored):
+    layout = read_layout(format_, {"kinds": {"n": "decimal"}})
+    readers = split_batches.readers_of({"legacy": False})
+    records = read([content], ReadOptions(format_, layout=layout, readers=readers))
+    assert [tuple(one.value.values()) for one in records if isinstance(one, Record)] == restored
+
+
 def test_a_later_checkpoint_keeps_the_readers_of_its_batch():
-    for readers in (None, split_batches.readers_of({})):
+    for readers in (None, *map(split_batches.readers_of, ({}, {"legacy": False}))):
         assert split_batches.readers_of(split_batches.readers_entry(readers)) == readers
 
 

@@ -43,8 +43,9 @@ test("awkward data is named before it is lost", async ({ page, user, cluster, re
     await user.press("Next");
     const file = { name: "costs.csv", mimeType: "text/csv", buffer };
     await field(page, "Your file").setInputFiles(file);
+    await expect(dialog).toContainText("invalid utf-8 at byte");
+    await field(page, "Encoding").selectOption("windows-1252");
     await expect(dialog).toContainText("costs.csv has id, name, price");
-    await expect(dialog).toContainText('read as windows-1252: check that "Müller" is spelled');
     await expect(dialog).toContainText("Line 5: the row has 4 fields");
     await enterDatabase(user, page.getByRole("group", { name: "csv-to-database-db" }), cluster);
     await user.type(field(page, "Folder"), cluster.folder);

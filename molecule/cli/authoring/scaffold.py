@@ -175,7 +175,9 @@ def _inspect(sample: Path) -> tuple[dict[str, Any], dict[str, Any]]:
 
     found = Preview()
     try:
-        with closing(read_values(Source(sample.name, chunks), Settings(), found)) as values:
+        with closing(
+            read_values(Source(sample.name, chunks), Settings(is_sample=True), found)
+        ) as values:
             records = [one for one in islice(values, _RECORDS_READ) if isinstance(one, dict)]
     except (OSError, UnreadableInput, StepError) as error:
         hint = f"see what a process would read with: molecule preview {sample}"

@@ -164,6 +164,8 @@ class BaseRead(CoreCapabilities):
         client: SizeLimits,
         call: CallContext,
         size_bytes: int,
+        *,
+        reopen: Callable[[], Iterator[bytes]] | None = None,
     ) -> Reply:
         """Parse `chunks`, which are expected to have `size_bytes`, and return all records.
 
@@ -180,6 +182,7 @@ class BaseRead(CoreCapabilities):
             members=self._members,
             schema=self._schema,
             spool=spooled if self.builder_of(call) else None,
+            reopen=reopen,
         )
         failed = FailedRecordList() if call.rejects_records and self._rejects_records else None
         rows = FileRows()
@@ -193,6 +196,7 @@ class BaseRead(CoreCapabilities):
             if builder := self.builder_of(call):
                 if isinstance(builder, KeepsFileRows):
                     builder.file_rows = rows
+                declared = replace(declared, on_progress=builder.report_progress)
                 read = read_guarded if self._locates_rows else read_long
                 records = read(_with_progress(chunks, size_bytes, builder), declared)
                 values = _build_list(valid_of(records), builder)

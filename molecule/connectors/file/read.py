@@ -8,6 +8,7 @@ from collections.abc import (
     Callable,
     Iterator,
 )
+from functools import partial
 from pathlib import Path
 from typing import BinaryIO, Final
 
@@ -76,9 +77,9 @@ class FileRead(BaseRead, standard=True):
     def _read(self, client: File, name: str, call: CallContext) -> Reply:
         with open_regular_file(client.resolve(name), name) as file:
             before = os.fstat(file.fileno())
-            chunks = self._chunks(file, name, self.bytes_max(client, call))
+            chunks = partial(self._chunks, file, name, self.bytes_max(client, call))
             try:
-                return self.reply(chunks, name, client, call, before.st_size)
+                return self.reply(chunks(), name, client, call, before.st_size, reopen=chunks)
             finally:
                 # A change also explains an invalid record, such as a row that is half written.
                 if self.builder_of(call) and _has_changed(file, before):
@@ -86,7 +87,10 @@ class FileRead(BaseRead, standard=True):
 
     def _chunks(self, file: BinaryIO, name: str, bytes_max: float) -> Iterator[bytes]:
         size_bytes = 0
-        while chunk := file.read(_CHUNK_BYTES):
+        while True:
+            file.seek(size_bytes)  # Several of these iterators may read the file in turns.
+            if not (chunk := file.read(_CHUNK_BYTES)):
+                return
             size_bytes += len(chunk)
             self.check_size(size_bytes, name, bytes_max)
             yield chunk

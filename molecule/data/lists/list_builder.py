@@ -74,6 +74,10 @@ class ListBuilder:
         self.share = 0.0
         """The part of the input that has been read, which a reader sets if it knows the total."""
 
+    def report_progress(self) -> None:
+        """Report that the reader is working, although it has no new values."""
+        self._on_progress(self.count, self.share)
+
     def add(self, value: Any, size_bytes: int = 0, types: FieldTypes = NO_TYPES) -> None:
         """Add one value. Without `size_bytes`, it is taken to be as large as earlier ones."""
         self._values.append(value)

@@ -16,7 +16,9 @@ _NO_LAYOUT: Final = (
 
 def read_table(name: str, content: bytes, findings: Findings) -> Table | None:
     """Parse a table. If it is invalid, report every bad row and return None."""
-    options = ReadOptions("csv", record_bytes_max=len(content) * 2, layout=CsvLayout(footer_rows=0))
+    options = ReadOptions(
+        "csv", record_bytes_max=len(content) * 2, layout=CsvLayout(footer_rows=0), is_literal=True
+    )
     before = len(findings.errors)
     rows: dict[str, dict[str, str]] = {}
     try:

@@ -31,6 +31,7 @@ FIELDS: Final = {
     "pool_scope": "raise the connection's `pool` if calls wait for it",
     "repeated_keys": "let the connection's user create the table `molecule_effects`",
     "row_lists": "set `intents_per_commit: 1` if each document needs its own transaction",
+    "text_formulas": 'expect a field such as ="00123" to be read as 00123',
     "time_offsets": (
         "pass a time without its offset if a PostgreSQL `timestamp` must keep the local time "
         "instead of UTC"
@@ -159,6 +160,10 @@ def without_removed_values(
     node: YamlNode, fields: Mapping[str, Field], where: str, findings: Findings
 ) -> YamlNode:
     """Return a step or trigger without its removed values, and record their admission errors."""
+    if (layout := node.items.get("layout")) and (item := layout.items.get("text_formulas")):
+        refuse_field(findings, (item.line, item.column), f"{where}.layout", "text_formulas")
+        kept = {name: one for name, one in layout.items.items() if one is not item}
+        node = replace(node, items={**node.items, "layout": replace(layout, items=kept)})
     for name in sorted(_VALUES.keys() & node.items.keys() & fields.keys()):
         item, (value, step) = node.items[name], _VALUES[name]
         if item.text == value and value not in fields[name].choices:

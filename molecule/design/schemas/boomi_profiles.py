@@ -43,7 +43,9 @@ def translate(request: ImportRequest) -> Translation:
     shape = converter.xml_root(root) if profile.format == "xml" else converter.plain(root)
     notes = [*converter.notes, *(refusal.reason for refusal in profile.refusals.values())]
     if profile.is_table and profile.layout:
-        layout = file_writer.flow(profile.reading_layout)
+        # A schema gives the numbers their type, so the reader decides their notation.
+        settings = {k: v for k, v in profile.reading_layout.items() if k != "decimal"}
+        layout = file_writer.flow(settings)
         notes.append(f"read the files with format: {profile.format} and layout: {layout}")
     return Translation(field_lists.to_data(replace(shape, description=profile.name)), notes=notes)
 

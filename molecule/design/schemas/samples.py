@@ -59,8 +59,9 @@ def translate(request: ImportRequest) -> Translation:
 
 def _read(name: str, content: bytes) -> Preview:
     source, preview = Source(name, lambda: iter([content])), Preview()
+    settings = Settings(rejected_max=20, is_sample=True)
     try:
-        with contextlib.closing(read_values(source, Settings(rejected_max=20), preview)) as values:
+        with contextlib.closing(read_values(source, settings, preview)) as values:
             preview.records = list(islice(values, _RECORDS_MAX))
     except UnreadableInput as error:
         raise InvalidConfig(f"{name}: {error}") from None

@@ -93,7 +93,8 @@ def zip_records(
         members += 1
         report, first = ReadReport(), number
         try:
-            for record in read(content, replace(options, compression="none", report=report)):
+            member = replace(options, compression="none", report=report, reopen=None)
+            for record in read(content, member):
                 number = first + record.number + 1
                 yield replace(record, number=number - 1, member=name)
         except _UnreadableArchive:

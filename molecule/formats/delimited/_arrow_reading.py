@@ -73,6 +73,23 @@ def cleaned(column: Column, nulls: Collection[str], *, trim: bool) -> Column:
     return ArrowColumn(array, Kind.TEXT)
 
 
+def shapes(column: Column, digits: bytes) -> list[str]:
+    """Return the distinct strings of a column of `split`, after translating their digits."""
+    array = column.array
+    *others, content = array.buffers()
+    buffers = [*others, pa.py_buffer(content.to_pybytes().translate(digits))]
+    translated = pa.Array.from_buffers(array.type, len(array), buffers, offset=array.offset)
+    distinct: list[str] = translated.unique().to_pylist()
+    return distinct
+
+
+def summary(column: Column, wanted: Collection[str]) -> tuple[bytes, bool, bool]:
+    """Return the characters of a column, and whether it has a wanted string, and an empty one."""
+    array, content = column.array, characters(column.array)
+    has_wanted = bool(pc.is_in(array, pa.array(wanted, array.type)).true_count)
+    return content, has_wanted, pc.min(pc.binary_length(array)).as_py() == 0
+
+
 def sums(column: Column, *, only_point: bool = False) -> tuple[float, float] | None:
     """Return the sums with a point as a decimal and as a thousands mark, if all are numbers."""
     numbers = column.array.filter(pc.not_equal(column.array, text("")))

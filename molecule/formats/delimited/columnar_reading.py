@@ -13,10 +13,12 @@ from typing import Any, Final
 from molecule.data.lists.list_builder import BATCH_BYTES, BATCH_ROWS
 from molecule.data.rows.columns import Column, Kind
 from molecule.data.rows.row_batches import Rows
+from molecule.formats.delimited.extra_rows import FOOTER_ROWS_MAX, ExtraRows
+from molecule.formats.delimited.file_notation import FileNotation
 from molecule.formats.delimited.layout import CsvLayout
 from molecule.formats.delimited.row_splitting import Row, csv_reader
+from molecule.formats.delimited.shown_text import MARK, shown_text
 from molecule.formats.delimited.table_structure import Table
-from molecule.formats.delimited.text_formulas import MARK, TextFormulas
 from molecule.formats.delimited.typed_values import FieldTypes
 from molecule.formats.records import RecordBlock, UnreadableInput
 from molecule.formats.text_input import NumberedLine
@@ -105,9 +107,12 @@ class BlockReader:
         table: Table,
         layout: CsvLayout,
         bytes_max: int,
-        formulas: TextFormulas,
+        *,
+        notation: FileNotation,
+        extra: ExtraRows,
     ) -> None:
-        self._formulas = formulas
+        self._notation = notation
+        self._extra = extra
         self._lines = lines
         self._table = table
         self._layout = layout
@@ -143,18 +148,24 @@ class BlockReader:
 
     def _block(self, lines: list[bytes]) -> Block | None:
         """Return all but the held lines as a block, or None if any line is irregular."""
-        count, content = len(lines) - self._held, b"".join(lines)
+        held = FOOTER_ROWS_MAX if lines and self._may_be_note(lines[-1]) else self._held
+        count, content = len(lines) - held, b"".join(lines)
         if count <= 0 or (len(content) > self._bytes_max < max(map(len, lines))):
             return None
         try:
-            fields = self._fields(content, lines)
-            if self._formulas.is_active and MARK in content:
-                fields = list(map(self._without_formulas, fields))
+            fields = self._fields(content, lines, held)
+            if MARK in content:
+                fields = [Column(list(map(shown_text, one.values)), Kind.TEXT) for one in fields]
             named = list(zip(self._table.names, fields, strict=True))
             if any(any(map(str.strip, texts.values)) for name, texts in named if not name):
                 return None
+            if self._extra.may_occur_in(fields):
+                return None
+            if self._notation.may_be_open(content):
+                for name in self._notation.untyped:
+                    self._notation.check_untyped(dict(named)[name].values)
             columns = {name: self._column(name, texts) for name, texts in named if name}
-        except csv.Error, ValueError:
+        except csv.Error, ValueError, UnreadableInput:
             return None
         line, size_bytes = self._lines.number + 1, len(content) - sum(map(len, lines[count:]))
         records = RecordBlock(
@@ -162,21 +173,22 @@ class BlockReader:
         )
         return Block(records, fields)
 
-    def _without_formulas(self, column: Column) -> Column:
-        given = column.values
-        texts = self._formulas.read(given)
-        return column if texts is given else Column(texts, Kind.TEXT)
+    def _may_be_note(self, line: bytes) -> bool:
+        """Return whether a line has an empty field, so that a footer may start above it."""
+        if self._layout.footer_rows is not None:
+            return False
+        dialect = self._table.dialect
+        fields = line.decode(dialect.codec, "replace").split(dialect.delimiter)
+        return not all(text.strip().strip(dialect.quote).strip() for text in fields)
 
-    def _fields(self, content: bytes, lines: list[bytes]) -> list[Column]:
+    def _fields(self, content: bytes, lines: list[bytes], held: int) -> list[Column]:
         """Return the fields of all but the held lines, or no columns if any line is irregular."""
-        dialect, count = self._table.dialect, len(lines) - self._held
+        dialect, count = self._table.dialect, len(lines) - held
         if count > _LINES_MAX:
             from molecule.formats.delimited import _arrow_reading
 
             width = len(self._table.names)
-            if columns := _arrow_reading.split(
-                content, dialect, width, count=count, held=self._held
-            ):
+            if columns := _arrow_reading.split(content, dialect, width, count=count, held=held):
                 return columns
         fields = self._split(content.decode(dialect.codec), len(lines))
         if not fields or self._has_blank_row(fields, lines):
@@ -220,6 +232,8 @@ class BlockReader:
         """Convert the fields of a column. Raises `ValueError`."""
         kind, nulls = self._layout.kinds.get(name), self._nulls
         trim = self._table.dialect.trim
+        if name in self._notation.kinds:
+            fields = self._notation.plain_column(name, fields)
         if kind in (None, "text") and not trim and (kind or not nulls):
             return fields
         if kind in (None, "text") and fields.is_arrow:

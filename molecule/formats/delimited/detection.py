@@ -77,7 +77,7 @@ def detect(
     first, *others = (
         _candidate(
             sample,
-            Dialect(delimiter, layout.quote, options.charset, options.codec),
+            Dialect(delimiter, layout.quote, options.codec),
             layout,
             is_whole=is_whole,
         )

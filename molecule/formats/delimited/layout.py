@@ -9,7 +9,7 @@ from molecule.formats.layout_validation import SettingsReader
 _ROWS_MAX: Final = 1_048_576
 _LINE_ENDS: Final = {"lf": "\n", "crlf": "\r\n"}
 _SETTINGS: Final = (
-    "delimiter", "quote", *TABLE_SETTINGS, "text_formulas", "line_end", "escape_formulas",
+    "delimiter", "quote", *TABLE_SETTINGS, "line_end", "escape_formulas",
 )  # fmt: skip
 
 
@@ -24,8 +24,6 @@ class CsvLayout(TableLayout):
     line_end: str = "\r\n"
     first_row: int = 0
     """The 1-based line where the table starts, or 0 to detect it."""
-    text_formulas: str = ""
-    """How to read a field such as `="00123"`: `unwrap`, `keep`, or "" to keep it and warn."""
     escape_formulas: str = "default"
 
 
@@ -49,11 +47,6 @@ def csv_layout(settings: SettingsReader, *, has_schema: bool = False) -> CsvLayo
             settings.integer("first_row", minimum=1, maximum=_ROWS_MAX)
             if settings.has("first_row")
             else 0
-        ),
-        text_formulas=(
-            settings.choice("text_formulas", ("unwrap", "keep"), "")
-            if settings.has("text_formulas")
-            else ""
         ),
         escape_formulas=settings.choice(
             "escape_formulas", ("default", "strict", "none"), "default"

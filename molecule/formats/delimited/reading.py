@@ -1,40 +1,36 @@
 """Read delimited text (RFC 4180 and its common variations) as records.
 
-A row is a bad record if it has the wrong number of fields, cannot be decoded, exceeds the size
-limit, has a stray quote or has a value that contradicts its column's kind.
+A row is a bad record if it has the wrong number of fields, exceeds the size limit, has a stray
+quote, looks like a total or a note, or has a value that contradicts its column's kind.
 """
 
 import csv
 from collections import deque
 from collections.abc import Iterable, Iterator
 from itertools import dropwhile
-from typing import Any, Final, cast
+from typing import Any, Final
 
 from molecule.formats.delimited.columnar_reading import Block, BlockReader, LineBuffer
 from molecule.formats.delimited.detection import COMMENT_PREFIXES
+from molecule.formats.delimited.extra_rows import FOOTER_ROWS_MAX, SKIPPED, ExtraRows
+from molecule.formats.delimited.file_notation import FileNotation, may_group_digits, typed_columns
 from molecule.formats.delimited.layout import CsvLayout
 from molecule.formats.delimited.record_numbering import RowNumbers
 from molecule.formats.delimited.row_splitting import Row, RowReader, is_blank, split_line
+from molecule.formats.delimited.shown_text import MARK, shown_text
 from molecule.formats.delimited.table_structure import Table, read_table
-from molecule.formats.delimited.text_formulas import MARK, TextFormulas
 from molecule.formats.delimited.typed_values import FieldTypes, declared_type
 from molecule.formats.records import (
     BadRecord,
     ReadOptions,
-    ReadReport,
     ReadResult,
     Record,
+    Rereader,
     UnreadableInput,
     link_parts,
 )
 from molecule.formats.text_input import NumberedLine
-from molecule.formats.totals_rows import (
-    FOOTER_ROWS_SEEN,
-    ColumnSums,
-    has_totals_label,
-    may_be_totals,
-    notes_warning,
-)
+from molecule.formats.totals_rows import ColumnSums
 from molecule.model.types.field_types import NO_TYPES, Family
 
 _BLOCK_SAMPLE_LINES_MIN: Final = 50
@@ -47,13 +43,14 @@ def csv_records(
     lines: Iterator[NumberedLine],
     options: ReadOptions,
     layout: CsvLayout,
+    source: Rereader,
     resumed: Iterator[NumberedLine] | None = None,
 ) -> Iterator[ReadResult]:
     """Yield each row as a mapping of column names to values.
 
     If `resumed` is set, the rows come from it, and `lines` only determines the table's structure.
     If `lines` is a `LineBuffer`, regular rows come in blocks, and the record numbers are arbitrary.
-    Raises `UnreadableInput` if the header is invalid or the structure is ambiguous.
+    Raises `UnreadableInput` if the header is invalid or the structure or a value is ambiguous.
     """
     buffer = lines if isinstance(lines, LineBuffer) else None
     if layout.first_row > 1:
@@ -74,17 +71,35 @@ def csv_records(
         options.report.warn,
     )
     rows: Iterable[Row | Block] = reader
-    formulas = TextFormulas(layout, options.report.warn)
+    notation = _notation(table, options, layout, source)
+    extra = ExtraRows(table.names, table.sample, layout, options)
     if buffer is not None:
-        blocks = BlockReader(buffer, table, layout, options.record_bytes_max, formulas)
+        bytes_max = options.record_bytes_max
+        blocks = BlockReader(buffer, table, layout, bytes_max, notation=notation, extra=extra)
         rows = blocks.between(reader)
     if layout.footer_rows is None:
         whole = RowReader(below_header, table.dialect, table.widths, options.record_bytes_max)
         marks = _decimal_marks(table, options, layout)
-        rows = _without_totals(rows, whole if resumed else None, table, options.report, marks)
+        rows = _with_judged_footer(rows, whole if resumed else None, table, extra, marks)
     elif layout.footer_rows:
         rows = _without_footer(rows, layout.footer_rows, table)
-    yield from link_parts(_RecordBuilder(table, options, layout, formulas).records(rows, numbers))
+    builder = _RecordBuilder(table, options, layout, notation, extra)
+    yield from link_parts(builder.records(rows, numbers))
+
+
+def _notation(
+    table: Table, options: ReadOptions, layout: CsvLayout, source: Rereader
+) -> FileNotation:
+    kinds, untyped = typed_columns(table.names, layout, options)
+    sample, has_commas = (row for _, row in table.sample), table.dialect.delimiter == ","
+    if untyped and layout.decimal == "." and not may_group_digits(sample, has_commas=has_commas):
+        untyped = []
+    notation = FileNotation(
+        kinds, untyped, layout, options, lambda: source.records(layout.as_text())
+    )
+    if not notation.is_open:
+        source.release()
+    return notation
 
 
 def _decimal_marks(table: Table, options: ReadOptions, layout: CsvLayout) -> dict[int, str]:
@@ -94,7 +109,9 @@ def _decimal_marks(table: Table, options: ReadOptions, layout: CsvLayout) -> dic
     return {
         at: layout.decimal if fields[name].family in numeric else ""
         for at, name in enumerate(table.names)
-        if name in fields and fields[name].family
+        if name in fields
+        and fields[name].family
+        and (layout.has_decimal or options.is_literal or fields[name].family not in numeric)
     }
 
 
@@ -111,87 +128,68 @@ def _without_footer(rows: Iterable[Row | Block], count: int, table: Table) -> It
                 yield held.popleft()
 
 
-def _without_totals(
+def _with_judged_footer(
     rows: Iterable[Row | Block],
     whole: Iterable[Row] | None,
     table: Table,
-    report: ReadReport,
+    extra: ExtraRows,
     marks: dict[int, str],
 ) -> Iterator[Row | Block]:
-    """Skip the last row if it holds the column sums.
+    """Skip a last row of column sums, and mark the last rows that look like a footer as invalid.
 
-    If `rows` starts at a resume point, `whole` holds all rows, and is read only to check the sums.
+    If `rows` starts at a resume point, `whole` holds all rows, and is read only to judge a footer.
     """
-    sums = ColumnSums(len(table.names), marks)
-    held: Row | None = None
-    last_rows: deque[Row | Block] = deque(maxlen=FOOTER_ROWS_SEEN)
+    sums, tail = ColumnSums(len(table.names), marks), deque[Row]()
+    yield from _before_tail(rows, table, sums, tail)
+    judged = [(row[0], row[2]) for row in tail]
+    if whole is not None and extra.may_have_footer(judged):
+        sums, whole_tail = ColumnSums(len(table.names), marks), deque[Row]()
+        deque(_before_tail(whole, table, sums, whole_tail), maxlen=0)
+        judged = [(row[0], row[2]) for row in whole_tail]
+    verdicts = extra.judge_footer(judged, sums)
+    for line, content, fields, error in tail:
+        if (verdict := verdicts.get(line, "")) != SKIPPED:
+            yield line, content, fields, error or verdict
+
+
+def _before_tail(
+    rows: Iterable[Row | Block], table: Table, sums: ColumnSums, tail: deque[Row]
+) -> Iterator[Row | Block]:
+    """Yield and add up all but the last rows, which are left in `tail`."""
     blank_starts = {bytes([byte]) for byte in b" \t\r\n\x1a" + table.dialect.delimiter.encode()}
+    has_columns = len(table.names) > 1
     try:
         for row in rows:
-            may_be_blank = not isinstance(row, Block) and row[1][:1] in blank_starts
-            if may_be_blank and len(table.names) > 1 and is_blank(cast("Row", row), table.dialect):
-                continue
-            if held is not None:
-                sums.add(held[2], len(held[1]))
-                yield held
             if isinstance(row, Block):
+                while tail:
+                    sums.add(tail[0][2], len(tail[0][1]))
+                    yield tail.popleft()
                 sums.add_columns(row.fields, len(row.records.value))
-                held = None
-                if row.records.value.count >= FOOTER_ROWS_SEEN:
-                    last_rows.clear()  # Earlier blocks would only take up memory.
-                last_rows.append(row)
                 yield row
-            else:
-                last_rows.append(held := row)
+            elif not (row[1][:1] in blank_starts and has_columns and is_blank(row, table.dialect)):
+                tail.append(row)
+                if len(tail) > FOOTER_ROWS_MAX:
+                    first = tail.popleft()
+                    sums.add(first[2], len(first[1]))
+                    yield first
     except UnreadableInput:
-        if held is not None:
-            yield held
+        yield from tail
         raise
-    if held is None:
-        return
-    if notes := notes_warning(_from_end(last_rows), len(table.names), "line"):
-        report.warn(notes)
-    line, _, fields, _ = held
-    has_label = has_totals_label(fields)
-    if len(fields) > 1 and (has_label or may_be_totals(fields)):
-        if whole is not None:
-            sums = ColumnSums(len(table.names), marks)
-            for row in whole:
-                if row[0] < line and not is_blank(row, table.dialect):
-                    sums.add(row[2], len(row[1]))
-        has_sums = sums.are_in(fields)
-        if has_label and has_sums:
-            report.warn(
-                f"the last row, on line {line}, holds the column totals and was skipped; set "
-                "layout.footer_rows to 1 to confirm this, or to 0 to read it as a record"
-            )
-            return
-        if has_label or has_sums:
-            report.warn(
-                f"the last row, on line {line}, looks like a row of totals; to skip it, set "
-                "layout.footer_rows"
-            )
-    yield held
-
-
-def _from_end(rows: deque[Row | Block]) -> Iterator[tuple[int, list[str]]]:
-    """Yield the line and the fields of each row, last first."""
-    for row in reversed(rows):
-        if not isinstance(row, Block):
-            yield row[0], row[2]
-            continue
-        columns = [column.values for column in row.fields]
-        for at in reversed(range(len(row.records.value))):
-            yield row.records.line + at, [texts[at] for texts in columns]
 
 
 class _RecordBuilder:
     """Turns the rows of one table into records."""
 
     def __init__(
-        self, table: Table, options: ReadOptions, layout: CsvLayout, formulas: TextFormulas
+        self,
+        table: Table,
+        options: ReadOptions,
+        layout: CsvLayout,
+        notation: FileNotation,
+        extra: ExtraRows,
     ) -> None:
-        self._formulas = formulas
+        self._notation = notation
+        self._extra = extra
         self._table = table
         self._options = options
         self._layout = layout
@@ -200,7 +198,7 @@ class _RecordBuilder:
         self._converted = [
             (at, name, layout.kinds.get(name))
             for at, name in enumerate(table.names)
-            if name and (layout.nulls or name in layout.kinds)
+            if name and (layout.nulls or name in layout.kinds or name in notation.kinds)
         ]
         self._unnamed = [at for at, name in enumerate(table.names) if not name]
 
@@ -209,18 +207,26 @@ class _RecordBuilder:
         names, dialect = self._table.names, self._table.dialect
         width, bytes_max = len(names), self._options.record_bytes_max
         is_plain = not (self._converted or self._unnamed or dialect.trim)
+        notation, starts = self._notation, self._extra.starts
         for row in rows:
             if isinstance(row, Block):
                 yield row.records
                 continue
             line, content, fields, error = row
             if MARK in content:
-                fields = self._formulas.read(fields)
+                fields = list(map(shown_text, fields))
                 row = line, content, fields, error  # noqa: PLW2901
             is_regular = len(fields) == width and fields[0].strip(" \t\x1a")
             if not is_regular and self._is_skipped(row):
                 continue
             number, part = numbers.locate(line)
+            if not error and ("" in fields or fields[0] in starts):
+                if (error := self._extra.judge(line, fields)) == SKIPPED:
+                    continue
+                row = line, content, fields, error  # noqa: PLW2901
+            if notation.untyped and notation.may_be_open(content):
+                cells = zip(names, fields, strict=False)
+                notation.check_untyped(text for name, text in cells if name in notation.untyped)
             if is_regular and is_plain and len(content) <= bytes_max and not (error or part):
                 value = dict(zip(names, fields, strict=True))
                 yield Record(number, line, value, len(content), "", NO_TYPES, content)
@@ -262,8 +268,11 @@ class _RecordBuilder:
             value: dict[str, Any] = dict(zip(self._table.names, fields, strict=False))
             value.pop("", None)
             for at, name, kind in self._converted:
+                text = fields[at]
+                if name in self._notation.kinds:
+                    text = self._notation.plain(name, text)
                 try:
-                    value[name] = self._types.parse(fields[at], kind)
+                    value[name] = self._types.parse(text, kind)
                 except ValueError as error:
                     reason, column = f"column {name!r}: {error}", at + 1
                     break

@@ -17,7 +17,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from molecule.formats.records import UnreadableInput
-from molecule.formats.text_input import NumberedLine, invalid_charset
+from molecule.formats.text_input import NumberedLine
 
 if TYPE_CHECKING:
     from _csv import Reader
@@ -36,9 +36,8 @@ class Dialect:
 
     delimiter: str
     quote: str
-    charset: str
     codec: str
-    """The encoding of the lines, after any transcoding from `charset`."""
+    """The encoding of the lines, after any transcoding."""
     trim: bool = False
 
 
@@ -113,16 +112,15 @@ class RowReader:
         for line in self._lines:
             (number, content), totals = line, _NO_TOTALS
             while True:
-                text, error = self._decode(content)
                 try:
-                    fields, is_open = split_line(text, dialect)
+                    fields, is_open = split_line(self._decode(content), dialect)
                 except csv.Error:
-                    yield number, content, [], error or _TEXT_AFTER_QUOTE
+                    yield number, content, [], _TEXT_AFTER_QUOTE
                 else:
                     if is_open:
                         yield self._multi_line_row(number, content, len(fields), totals)
                     else:
-                        yield number, content, fields, error
+                        yield number, content, fields, ""
                 if not ahead:
                     break
                 (number, content), totals, _, _ = ahead.popleft()
@@ -154,16 +152,11 @@ class RowReader:
             self._warn = None  # Once per file is enough.
         content += b"".join(item.line[1] for item in self._ahead)
         self._ahead.clear()
-        text, error = self._decode(content)
-        return number, content, split_line(text, self._dialect)[0], error
+        return number, content, split_line(self._decode(content), self._dialect)[0], ""
 
-    def _decode(self, content: bytes) -> tuple[str, str]:
-        """Return the text, and the reason if bytes in it are invalid in the charset."""
-        try:
-            return content.decode(self._dialect.codec), ""
-        except UnicodeDecodeError as error:
-            reason = invalid_charset(self._dialect.charset, f"at byte {error.start} of the row")
-            return content.decode(self._dialect.codec, "replace"), reason
+    def _decode(self, content: bytes) -> str:
+        # A line that exceeds the size limit may have been cut inside a character.
+        return content.decode(self._dialect.codec, "replace")
 
     def _scan_ahead(self, start: _Totals) -> _Continuation | None:
         """Scan up to the line that ends the quoted field, and return the last line scanned."""
@@ -177,7 +170,7 @@ class RowReader:
                 break
             content = line[1]
             delimiters, is_open, is_malformed = 0, True, False
-            if dialect.quote in (text := self._decode(content)[0]):
+            if dialect.quote in (text := self._decode(content)):
                 try:
                     fields, is_open = split_line(dialect.quote + text, dialect)
                     delimiters = len(fields) - 1

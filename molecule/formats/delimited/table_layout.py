@@ -1,8 +1,8 @@
 """Parse the `layout` settings with which both CSV files and Excel sheets are read."""
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, field
-from typing import Any, Final
+from dataclasses import dataclass, field, replace
+from typing import Any, Final, Self
 
 from molecule.formats.column_kinds import cell_kind, read_kinds
 from molecule.formats.delimited.date_formats import FIRST_YEARS, DateFormat
@@ -25,6 +25,8 @@ class TableLayout:
 
     columns: tuple[str, ...] = ()
     has_header: bool = True
+    is_header_stated: bool = False
+    """True if the layout sets `header`, so the first row is no record whatever it looks like."""
     footer_rows: int | None = None
     """The number of last rows to skip, or None to skip only a row of totals."""
     trim: bool | None = None
@@ -33,11 +35,19 @@ class TableLayout:
     """The kind of each column, by name; see `column_kinds`."""
     nulls: tuple[str, ...] = ()
     decimal: str = "."
+    has_decimal: bool = False
+    """True if the layout states the decimal mark. Otherwise a reader takes it from the file."""
     thousands: str = ""
     date_formats: Mapping[str, DateFormat] = field(default_factory=dict)
     """The formats of the kinds `date` and `date_time`, where they are not ISO 8601."""
     first_year: int | None = None
     """The first of the hundred years that a two-digit year stands for."""
+
+    def as_text(self) -> Self:
+        """Return the layout that reads the same rows without converting or checking their text."""
+        return replace(
+            self, kinds={}, date_formats={}, decimal=".", has_decimal=True, is_header_stated=True
+        )
 
     def declared_spelling(self, header: Sequence[str], warn: Callable[[str], None]) -> list[str]:
         """Return the header with the layout's spelling of the names that differ only in case."""
@@ -83,14 +93,10 @@ def table_settings(settings: SettingsReader, *, has_schema: bool) -> dict[str, A
             "thousands",
             f"must be a comma, point, space or apostrophe, and differ from `decimal` ({decimal!r})",
         )
-    first_year = (
-        settings.integer("first_year", minimum=FIRST_YEARS[0], maximum=FIRST_YEARS[-1])
-        if settings.has("first_year")
-        else None
-    )
     return {
         "columns": columns,
         "has_header": has_header,
+        "is_header_stated": settings.has("header"),
         "footer_rows": (
             settings.integer("footer_rows", minimum=0, maximum=_FOOTER_ROWS_MAX)
             if settings.has("footer_rows")
@@ -100,9 +106,9 @@ def table_settings(settings: SettingsReader, *, has_schema: bool) -> dict[str, A
         "kinds": kinds,
         "nulls": settings.texts("nulls") if settings.has("nulls") else (),
         "decimal": decimal,
+        "has_decimal": settings.has("decimal") or thousands == ",",
         "thousands": thousands,
-        "date_formats": _date_formats(settings, first_year),
-        "first_year": first_year,
+        **date_settings(settings),
     }
 
 
@@ -114,14 +120,22 @@ def _kinds(settings: SettingsReader, columns: tuple[str, ...]) -> dict[str, str]
         ("date_format", "date"),
         ("date_time_format", "date_time"),
     ):
-        if settings.has(name) and kind not in map(cell_kind, kinds.values()):
+        # A decimal point also confirms how steps read the columns without a kind.
+        is_set = settings.has(name) and not (name == "decimal" and settings.is_word(name, "."))
+        if is_set and kind not in map(cell_kind, kinds.values()):
             raise settings.error(
                 name, f"applies only to columns of kind {kind}; list them in layout.kinds"
             )
     return kinds
 
 
-def _date_formats(settings: SettingsReader, first_year: int | None) -> dict[str, DateFormat]:
+def date_settings(settings: SettingsReader) -> dict[str, Any]:
+    """Validate the formats of dates, and return them as arguments of a `TableLayout`."""
+    first_year = (
+        settings.integer("first_year", minimum=FIRST_YEARS[0], maximum=FIRST_YEARS[-1])
+        if settings.has("first_year")
+        else None
+    )
     formats = {}
     for kind in ("date", "date_time"):
         if settings.has(name := f"{kind}_format"):
@@ -131,4 +145,4 @@ def _date_formats(settings: SettingsReader, first_year: int | None) -> dict[str,
                 )
             except ValueError as error:
                 raise settings.error(name, str(error)) from None
-    return formats
+    return {"date_formats": formats, "first_year": first_year}

@@ -6,14 +6,11 @@ from dataclasses import dataclass
 from itertools import chain
 from typing import Final
 
-from molecule.formats.delimited.detection import (
-    Candidate,
-    detect,
-    has_typed_column,
-    is_number_or_date,
-)
+from molecule.formats.delimited.detection import Candidate, detect
+from molecule.formats.delimited.extra_rows import TextRow, check_header
 from molecule.formats.delimited.layout import CsvLayout
 from molecule.formats.delimited.row_splitting import Dialect, Row
+from molecule.formats.delimited.shown_text import MARK, shown_text
 from molecule.formats.records import ReadOptions, UnreadableInput
 from molecule.formats.text_input import NumberedLine, peek
 
@@ -33,6 +30,8 @@ class Table:
 
     dialect: Dialect
     names: Sequence[str]
+    sample: Sequence[TextRow]
+    """The first rows below the header."""
     hint: str = ""
     """Advice for a row with the wrong number of fields."""
 
@@ -59,7 +58,7 @@ def read_table(
     report.layout["delimiter"] = dialect.delimiter
     if dialect.trim:
         report.layout["trim"] = True
-    names = list(layout.columns)
+    names, data = list(layout.columns), [(row[0], _shown(row)) for row in candidate.data]
     if layout.has_header:
         if not candidate.rows:
             next(rest, None)  # Raises the error that ended the input, if there was one.
@@ -69,7 +68,8 @@ def read_table(
         names = _header_names(header, candidate, options, layout)
         sample = _lines_after(header, sample)
         _report_title(candidate, options)
-        _warn_about_second_header(candidate, options)
+        if not options.is_literal:
+            check_header((header[0], names), data, layout)
     if _has_trailing_delimiter(candidate.data, len(names)):
         names.append("")
     report.columns = tuple(filter(None, names))
@@ -79,7 +79,11 @@ def read_table(
         hint = f"; if the header is on line {line}, set layout.first_row"
     elif len(candidate.data) > 1 and not candidate.fit:
         hint = "; check layout.delimiter and layout.first_row"
-    return Table(dialect, names, hint), chain(sample, rest)
+    return Table(dialect, names, data, hint), chain(sample, rest)
+
+
+def _shown(row: Row) -> list[str]:
+    return list(map(shown_text, row[2])) if MARK in row[1] else row[2]
 
 
 def _lines_after(row: Row, sample: list[NumberedLine]) -> list[NumberedLine]:
@@ -164,20 +168,4 @@ def _report_title(candidate: Candidate, options: ReadOptions) -> None:
         options.report.warn(
             f"the lines above the header on line {line} were skipped as a title; set "
             "layout.first_row to confirm or correct this"
-        )
-
-
-def _warn_about_second_header(candidate: Candidate, options: ReadOptions) -> None:
-    """Warn if the first record has no number or date, although all others have some."""
-    if len(candidate.data) <= 2 or candidate.fit < 1:
-        return
-    first, *others = candidate.data
-    if (
-        not any(map(is_number_or_date, first[2]))
-        and all(any(map(is_number_or_date, row[2])) for row in others)
-        and has_typed_column(first, others)
-    ):
-        options.report.warn(
-            f"line {first[0]} was read as a record, but looks like a header or a row of units; "
-            "to skip it, set layout.first_row, and layout.columns with `header: false` if needed"
         )

@@ -11,7 +11,7 @@ import re
 import struct
 import zipfile
 import zlib
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from io import BytesIO
 from typing import Final
 from xml.parsers import expat
@@ -22,9 +22,9 @@ from molecule.formats.records import UnreadableInput
 _UNPACKED_BYTES_MAX: Final = 1024 * 1024 * 1024
 _PARTS_MAX: Final = 10_000
 _ELEMENTS_MAX: Final = 3_000_000
-"""The maximum number of XML elements held in memory at once. It allows three strings for each of a
-sheet's one million rows.
-"""
+"""The maximum number of XML elements held in memory at once. A row that has been read is one."""
+_STRINGS_MAX: Final = 12_000_000
+"""The maximum number of distinct texts, which a workbook lists apart from its cells."""
 _TAGLESS_BYTES_MAX: Final = 16 * 1024 * 1024
 _CHUNK_BYTES: Final = 256 * 1024
 _OLE_SIGNATURE: Final = b"\xd0\xcf\x11\xe0"
@@ -50,7 +50,9 @@ _IGNORED_PREFIXES: Final = (
 )  # fmt: skip
 """Parts that contain no cells, which openpyxl does not open."""
 _MAIN: Final = "http://schemas.openxmlformats.org/spreadsheetml/2006/main "
-_CLEARED: Final = frozenset({f"{_MAIN}row", f"{_MAIN}si"})
+_STRING: Final = f"{_MAIN}si"
+_STRINGS_PART: Final = "xl/sharedStrings.xml"
+_CLEARED: Final = frozenset({f"{_MAIN}row", _STRING})
 """Elements whose children openpyxl discards after parsing them."""
 _MERGED: Final = f"{_MAIN}mergeCell"
 _RANGE_LENGTH_MAX: Final = len("XFD1048576:XFD1048576")
@@ -64,7 +66,9 @@ _CORRUPTION_ERRORS: Final = (
 )  # fmt: skip
 
 
-def check_archive(content: bytes) -> dict[str, list[str]]:
+def check_archive(
+    content: bytes, on_progress: Callable[[], None] = lambda: None
+) -> dict[str, list[str]]:
     """Raise `UnreadableInput` if the file is corrupt or exceeds a limit.
 
     Return the merged ranges of each part, which a sheet lists only after its last row.
@@ -85,6 +89,7 @@ def check_archive(content: bytes) -> dict[str, list[str]]:
             is_read = name.endswith(_PARSED_SUFFIXES) and not name.startswith(_IGNORED_PREFIXES)
             elements = _ElementCounter(name, merged.setdefault(name, [])) if is_read else None
             for piece in time_limit.checked(_decompress_part(content, part)):
+                on_progress()
                 bytes_left -= len(piece)
                 if bytes_left < 0:
                     raise UnreadableInput(
@@ -129,7 +134,8 @@ class _ElementCounter:
     def __init__(self, name: str, merged: list[str]) -> None:
         self._name = name
         self._merged = merged
-        self._retained = 0
+        self._drops_strings = name == _STRINGS_PART
+        self._retained = self._strings = 0
         self._open: list[int] = []
         """The element count at the start of each row or shared string that is still open."""
         self._tagless_bytes = 0
@@ -166,6 +172,17 @@ class _ElementCounter:
     def _on_end(self, tag: str) -> None:
         if tag in _CLEARED:
             self._retained = self._open.pop()
+            if tag == _STRING and self._drops_strings:
+                self._drop_string()
+
+    def _drop_string(self) -> None:
+        self._retained -= 1
+        self._strings += 1
+        if self._strings > _STRINGS_MAX:
+            raise UnreadableInput(
+                f"the workbook has more distinct texts than the limit of {_STRINGS_MAX}; save the "
+                "sheet as CSV"
+            )
 
     def _reject_doctype(self, *_: object) -> None:
         raise UnreadableInput(

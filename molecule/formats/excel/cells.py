@@ -92,6 +92,12 @@ def padded_digits(cell: Any) -> str:
     return "".join(reversed(shown))
 
 
+def shown_code(cell: Any) -> str:
+    """Return the `padded_digits` of a code, which unlike an amount has no unit after it."""
+    digits = padded_digits(cell)
+    return digits if digits[-1:].isdigit() else ""
+
+
 def cell_value(cell: Any) -> Any:
     """Convert a cell to a document value. Raises `InvalidCell`."""
     value = cell.value

@@ -23,7 +23,7 @@ class ExcelLayout(TableLayout):
     has_source_types: bool = True
     """If False, a string is written as text even if its source declares a number or a date."""
     merged_cells: str = ""
-    """How to read a cell that spans rows: `repeat`, `first`, or "" for `first` with a warning."""
+    """How to read a merged cell: `repeat`, `first`, or "" to repeat all but numbers."""
 
 
 def excel_layout(settings: SettingsReader, *, has_schema: bool = False) -> ExcelLayout:

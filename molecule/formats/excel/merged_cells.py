@@ -1,63 +1,73 @@
-"""Read cells that span several rows. A file stores their value only in the first row."""
+"""Read merged cells. A file stores their value only in the first cell."""
 
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from molecule.formats.excel.cells import is_blank
-from molecule.formats.excel.layout import ExcelLayout
 from molecule.formats.excel.workbook import Row, import_openpyxl
 
-_RANGE: Final = re.compile(r"([A-Z]{1,3})([0-9]+):[A-Z]{1,3}([0-9]+)")
+_RANGE: Final = re.compile(r"([A-Z]{1,3})([0-9]+):([A-Z]{1,3})([0-9]+)")
+_HEADING: Final = (
+    "the row is one merged cell across the table, such as a heading; to read it as a record, set "
+    "layout.merged_cells to `first`"
+)
+_NUMBER: Final = (
+    "column {} is part of a merged cell with a number, which would count twice if it were "
+    "repeated; set layout.merged_cells to `repeat`, or to `first` to leave the other cells empty"
+)
 
 
-def with_merged_cells(
-    rows: Iterable[Row],
-    ranges: Iterable[str],
-    columns: Mapping[int, str],
-    layout: ExcelLayout,
-    warn: Callable[[str], None],
-) -> Iterable[Row]:
-    """Apply `layout.merged_cells` to the rows below the header."""
-    starts: dict[int, dict[int, int]] = {}
-    for match in filter(None, map(_RANGE.fullmatch, ranges)):
-        at = import_openpyxl().utils.column_index_from_string(match[1]) - 1
-        if at in columns and int(match[3]) > int(match[2]):
-            starts.setdefault(int(match[2]), {})[at] = int(match[3])
-    if not starts or layout.merged_cells == "first":
-        return rows
-
-    def report(at: int) -> None:
-        warn(
-            f"column {columns[at]} has cells that span several rows, and only the first row gets "
-            "their value; set layout.merged_cells to `repeat` to give it to each row, or to "
-            "`first` to confirm this"
-        )
-
-    return _spread(rows, starts, None if layout.merged_cells else report)
+class _Span(NamedTuple):
+    first_column: int
+    columns: list[int]
+    """The named columns that the cell covers."""
+    last_row: int
 
 
-def _spread(
-    rows: Iterable[Row],
-    starts: Mapping[int, Mapping[int, int]],
-    report: Callable[[int], None] | None,
-) -> Iterator[Row]:
-    """Repeat each merged value, or only report its column.
+class MergedCells:
+    """Gives the value of a merged cell to each cell that it covers."""
 
-    `starts` has the last row of each range, by its first row and its column.
-    """
-    from molecule.formats.excel.sheet_cells import Cell
+    def __init__(self, ranges: Iterable[str], columns: Mapping[int, str]) -> None:
+        self._columns = columns
+        self._starts: dict[int, list[_Span]] = {}
+        """The spans by their first row."""
+        index = import_openpyxl().utils.column_index_from_string
+        for match in filter(None, map(_RANGE.fullmatch, ranges)):
+            first, last = index(match[1]) - 1, index(match[3]) - 1
+            if first in columns:
+                span = _Span(first, [at for at in columns if first <= at <= last], int(match[4]))
+                self._starts.setdefault(int(match[2]), []).append(span)
 
-    current: dict[int, tuple[int, Any]] = {}
-    for line, given in rows:
-        current = {at: span for at, span in current.items() if span[0] >= line}
-        cells = [*given, *[Cell()] * (max(current, default=0) + 1 - len(given))]
-        for at, (_, cell) in current.items():
-            if report is None:
-                cells[at] = cell
-            elif is_blank(cells[at]):
-                report(at)
-        for at, last in starts.get(line, {}).items():
-            if at < len(cells) and not is_blank(cells[at]):
-                current[at] = last, cells[at]
-        yield line, cells
+    def spread(
+        self,
+        rows: Iterable[Row],
+        is_amount: Callable[[Any, str], bool],
+        problems: dict[int, str],
+        *,
+        downwards_only: bool,
+    ) -> Iterator[Row]:
+        """Yield the filled rows, and add to `problems` why a row is invalid, by its number."""
+        from molecule.formats.excel.sheet_cells import Cell
+
+        current: list[tuple[_Span, int, Any]] = []
+        width = max(self._columns, default=0) + 1
+        for line, given in rows:
+            if not current and line not in self._starts:
+                yield line, given
+                continue
+            cells = [*given, *[Cell()] * (width - len(given))]
+            current = [one for one in current if one[0].last_row >= line] + [
+                (span, line, cells[span.first_column])
+                for span in self._starts.get(line, ())
+                if not is_blank(cells[span.first_column])
+            ]
+            for span, first_row, cell in current:
+                covered = span.columns[:1] if downwards_only else span.columns
+                if len(covered) == len(self._columns) > 1:
+                    problems.setdefault(line, _HEADING)
+                for at in covered[line == first_row :]:
+                    if is_amount(cell, self._columns[at]):
+                        problems.setdefault(line, _NUMBER.format(self._columns[at]))
+                    cells[at] = cell
+            yield line, cells

@@ -1,20 +1,30 @@
 import zipfile
 from collections import deque
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from itertools import chain, islice
 from typing import Any, Final
 
+from molecule.formats.column_kinds import CELL_KIND_OF, cell_kind
 from molecule.formats.compression.decompression import join_chunks
+from molecule.formats.delimited.extra_rows import (
+    FOOTER_ROWS_MAX,
+    SKIPPED,
+    ExtraRows,
+    TextRow,
+    check_header,
+)
+from molecule.formats.delimited.file_notation import FileNotation, may_group_digits, typed_columns
 from molecule.formats.excel.cells import (
     InvalidCell,
     cell_value,
     declared_type,
     is_blank,
-    padded_digits,
+    shown_code,
 )
 from molecule.formats.excel.header import SAMPLE_ROWS, column_names, find_header
 from molecule.formats.excel.layout import ExcelLayout
-from molecule.formats.excel.merged_cells import with_merged_cells
+from molecule.formats.excel.merged_cells import MergedCells
 from molecule.formats.excel.workbook import (
     MESSAGE_LENGTH_MAX,
     Row,
@@ -26,27 +36,20 @@ from molecule.formats.excel.written_values import WrittenValues
 from molecule.formats.records import (
     BadRecord,
     ReadOptions,
+    ReadReport,
     ReadResult,
     Record,
     UnreadableInput,
 )
-from molecule.formats.totals_rows import (
-    FOOTER_ROWS_SEEN,
-    ColumnSums,
-    has_totals_label,
-    may_be_totals,
-    notes_warning,
-)
+from molecule.formats.totals_rows import ColumnSums
 
-_KEPT_TOTALS: Final = (
-    "row {} looks like a total, but is a record; to skip it, set layout.footer_rows"
-)
 _CORRUPTION_ERRORS: Final = (
     ArithmeticError, AssertionError, AttributeError, EOFError, LookupError, OSError, SyntaxError,
     TypeError, ValueError, zipfile.BadZipFile,
 )  # fmt: skip
 """The exceptions that openpyxl raises for various kinds of corrupt files."""
 _NUMBER_BYTES: Final = 8
+_PROGRESS_ROWS: Final = 10_000
 _LONG_FILE_BYTES_MAX: Final = 256 * 1024 * 1024
 """Workbooks of this size typically exceed the limit on their uncompressed size."""
 
@@ -75,6 +78,12 @@ def _without_footer(rows: Iterable[Row], count: int) -> Iterator[Row]:
             yield held.popleft()
 
 
+def _texts(row: Row, columns: Iterable[int]) -> TextRow:
+    line, cells = row
+    values = [cells[at].value if at < len(cells) else None for at in columns]
+    return line, ["" if value is None else str(value) for value in values]
+
+
 class SheetReader:
     """Converts the rows of a sheet to records."""
 
@@ -94,6 +103,9 @@ class SheetReader:
         self._outside = "the cell has a value but is beyond the last column"
         self._is_text: dict[str, bool] = {}
         """Whether the first value of each column was text."""
+        self._problems: dict[int, str] = {}
+        """The reasons for which rows that have been read ahead are invalid, by row number."""
+        self._notation = FileNotation({}, (), layout, options, tuple)
 
     def _open(self, content: bytes) -> Sheet:
         return sheet_rows(content, self._layout, self._options)
@@ -108,49 +120,83 @@ class SheetReader:
         table = self._numbered((row for row in sheet.rows if row[0] >= first_row), sheet.skipped)
         sample = list(islice(table, SAMPLE_ROWS))
         if self._layout.has_header:
-            columns, sample = self._take_header(sample)
+            header_line, columns, sample = self._take_header(sample)
         else:
+            header_line = 0
             columns = dict(enumerate(self._layout.columns, start=self._margin(sample)))
         self._report.columns = tuple(columns.values())
+        texts = [_texts(row, columns) for row in sample]
+        if header_line and not self._options.is_literal:
+            check_header((header_line, self._report.columns), texts, self._layout)
+        self._notation = self._notation_of(content, sample)
+        extra = ExtraRows(self._report.columns, texts, self._layout, self._options)
         rows: Iterable[Row] = chain(sample, table)
-        if self._layout.footer_rows is None:
-            rows = self._without_totals(rows, columns)
-        elif self._layout.footer_rows:
+        if self._layout.footer_rows:
             rows = _without_footer(rows, self._layout.footer_rows)
-        rows = with_merged_cells(rows, sheet.merged, columns, self._layout, self._report.warn)
+        rows = self._judged(rows, list(columns), extra)
+        is_literal = self._options.is_literal
+        merging = self._layout.merged_cells or ("first" if is_literal else "")
+        if sheet.merged and merging != "first":
+            is_amount = (lambda *_: False) if merging else self._is_amount
+            merged = MergedCells(sheet.merged, columns)
+            rows = merged.spread(rows, is_amount, self._problems, downwards_only=is_literal)
         for line, cells in rows:
-            yield self._record(self._numbers.pop(line), line, cells, columns)
+            number = self._numbers.pop(line)
+            if reason := self._problems.pop(line, ""):
+                place = f"{self._title}!{line}:{line}"
+                yield BadRecord(number, line, reason, self._row_text(cells), cell=place)
+            else:
+                yield self._record(number, line, cells, columns)
 
-    def _without_totals(self, rows: Iterable[Row], columns: Mapping[int, str]) -> Iterator[Row]:
-        """Skip the last row if it holds the column sums, unless `first_row` is set."""
-        sums, fields = ColumnSums(max(columns, default=0) + 1), list[str]()
-        last_rows: deque[tuple[int, list[str]]] = deque(maxlen=FOOTER_ROWS_SEEN)
-        held: Row | None = None
+    def _notation_of(self, content: bytes, sample: Sequence[Row]) -> FileNotation:
+        layout, options = self._layout, self._options
+
+        def reread() -> Iterator[ReadResult]:
+            plain = replace(options, schema=None, report=ReadReport(), refuses_early=False)
+            for count, record in enumerate(SheetReader(plain, layout.as_text()).records(content)):
+                if not count % _PROGRESS_ROWS:
+                    options.on_progress()
+                yield record
+
+        kinds, untyped = typed_columns(self._report.columns, layout, options)
+        typed = ([one.value for one in cells if type(one.value) is str] for _, cells in sample)
+        if layout.decimal == "." and not may_group_digits(typed):
+            untyped = []
+        return FileNotation(kinds, untyped, layout, options, reread)
+
+    def _judged(self, rows: Iterable[Row], columns: list[int], extra: ExtraRows) -> Iterator[Row]:
+        """Skip the rows that hold no data, and note those that look so in `_problems`."""
+        layout, sums = self._layout, ColumnSums(len(columns))
+        has_footer = layout.footer_rows is None and (
+            layout.skips_title or not self._options.is_literal
+        )
+        tail: deque[tuple[Row, TextRow]] = deque()
+
+        def is_kept(text: TextRow, verdict: str = "") -> bool:
+            line, fields = text
+            if not verdict and ("" in fields or fields[0] in extra.starts):
+                verdict = extra.judge(line, fields)
+            if verdict and verdict != SKIPPED:
+                self._problems[line] = verdict
+            return verdict != SKIPPED
+
         for row in rows:
-            if held is not None:
-                yield held
-            if fields:
-                sums.add(fields, sum(map(len, fields)) + len(fields))
-            fields = ["" if cell.value is None else str(cell.value) for cell in row[1]]
-            last_rows.append((row[0], fields))
-            held = row if has_totals_label(fields) else None
-            if held is None:
-                yield row
-        if notes := notes_warning(reversed(last_rows), len(columns), "row"):
-            self._report.warn(notes)
-        if held is None:
-            fields += [""] * (max(columns, default=0) + 1 - len(fields))
-            if may_be_totals(fields[min(columns, default=0) :]) and sums.are_in(fields):
-                self._report.warn(_KEPT_TOTALS.format(last_rows[-1][0]))
-            return
-        if self._layout.skips_title and sums.are_in(fields):
-            self._report.warn(
-                f"row {held[0]} holds the column totals and is skipped; set layout.footer_rows to "
-                "1 to confirm this, or to 0 to read it as a record"
-            )
-            return
-        self._report.warn(_KEPT_TOTALS.format(held[0]))
-        yield held
+            tail.append((row, _texts(row, columns)))
+            if len(tail) > FOOTER_ROWS_MAX * has_footer:
+                first, text = tail.popleft()
+                sums.add(text[1], sum(map(len, text[1])) + len(columns))
+                if is_kept(text):
+                    yield first
+        verdicts = extra.judge_footer([text for _, text in tail], sums)
+        yield from (row for row, text in tail if is_kept(text, verdicts.get(row[0], "")))
+
+    def _is_amount(self, cell: Any, name: str) -> bool:
+        """Return whether a cell gives a column a number."""
+        if kind := self._layout.kinds.get(name):
+            return cell_kind(kind) == "number"
+        if (field := self._fields.get(name) or self._fields.get(name.casefold())) and field.family:
+            return CELL_KIND_OF.get(field.family) == "number"
+        return type(cell.value) in (int, float) and not shown_code(cell)
 
     def _numbered(self, rows: Iterable[Row], skipped: int) -> Iterator[Row]:
         """Yield the rows that are not blank, and assign their record numbers.
@@ -166,8 +212,8 @@ class SheetReader:
                     yield line, cells
                 number += 1
 
-    def _take_header(self, sample: list[Row]) -> tuple[dict[int, str], list[Row]]:
-        """Return the column names and the rows of the sample below the header."""
+    def _take_header(self, sample: list[Row]) -> tuple[int, dict[int, str], list[Row]]:
+        """Return the header's row number, the column names and the sample's rows below it."""
         layout = self._layout
         start = find_header(sample, layout) if layout.skips_title else 0
         header = sample[start] if sample else (layout.first_row, ())
@@ -184,7 +230,7 @@ class SheetReader:
             f"the cell has a value, but its column has no name in the header (row {line}); name "
             "the column, or set layout.first_row if the header is another row"
         )
-        return columns, sample[start + 1 :]
+        return line, columns, sample[start + 1 :]
 
     def _margin(self, sample: Sequence[Row]) -> int:
         """Return the number of empty columns to the left of a table without a header.
@@ -234,25 +280,20 @@ class SheetReader:
         kind = self._layout.kinds.get(name, "")
         if self._cleans and (cell := self._written.cleaned(cell, kind)) is None:
             return None
+        notation, is_text = self._notation, type(cell.value) is str
+        if is_text and name in notation.kinds and cell.data_type not in ("e", "f"):
+            cell = replace(cell, value=notation.plain(name, cell.value))
+        elif is_text and "." in cell.value and name in notation.untyped:
+            notation.check_untyped([cell.value])
         if kind:
             return self._written.of_kind(cell, kind)
         if self._fields and (field := self._fields.get(name) or self._fields.get(name.casefold())):
             return self._written.of_field(cell, name, field.family)
-        is_usual = not cell.style and self._is_text.get(name) is (type(cell.value) is str)
-        if not is_usual and not is_blank(cell):
-            self._check_untyped(cell, name)
-        return cell_value(cell)
-
-    def _check_untyped(self, cell: Any, name: str) -> None:
-        """Warn if a cell of a column without a kind may not be read as its author meant it."""
-        is_text = isinstance(cell.value, str)
-        if self._is_text.setdefault(name, is_text) != is_text:
+        if cell.style and not self._options.is_literal and (code := shown_code(cell)):
+            return code
+        if not is_blank(cell) and self._is_text.setdefault(name, is_text) != is_text:
             self._report.warn(
                 f"column {name} has both text and other cells; to get one type, set the column "
                 "in layout.kinds"
             )
-        if cell.value and padded_digits(cell).startswith("0"):
-            self._report.warn(
-                f"Excel shows the numbers of column {name} with leading zeros; to keep them, set "
-                "the column to `text` in layout.kinds"
-            )
+        return cell_value(cell)

@@ -1,7 +1,7 @@
 """Open a sheet with openpyxl and iterate over its rows."""
 
 import re
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from io import BytesIO
 from itertools import islice
 from typing import Any, Final, NamedTuple
@@ -21,6 +21,7 @@ _COVER_NAME: Final = re.compile(
     re.IGNORECASE,
 )
 _COVER_ROWS_MAX: Final = 30
+_PROGRESS_STRINGS: Final = 50_000
 
 Row = tuple[int, Sequence[Any]]
 """A 1-based row number and the row's cells, starting at column A."""
@@ -58,9 +59,9 @@ def missing_library_error(name: str) -> StepError:
 
 def sheet_rows(content: bytes, layout: ExcelLayout, options: ReadOptions) -> Sheet:
     """Return the selected sheet. Raises `UnreadableInput`."""
-    merged = check_archive(content)
+    merged = check_archive(content, options.on_progress)
     report = options.report
-    sheet = open_sheet(content, layout)
+    sheet = open_sheet(content, layout, options.on_progress)
     others = [
         each
         for each in sheet.parent.worksheets
@@ -109,7 +110,7 @@ def _values(row: Row) -> list[Any]:
     return [cell.value for cell in row[1] if cell.value is not None and cell.data_type != "f"]
 
 
-def _load_workbook(content: bytes) -> Any:
+def _load_workbook(content: bytes, on_progress: Callable[[], None]) -> Any:
     """Load a workbook as `openpyxl.load_workbook` does, with two corrections."""
     openpyxl = import_openpyxl()
     constants = openpyxl.xml.constants
@@ -125,11 +126,17 @@ def _load_workbook(content: bytes) -> Any:
         # openpyxl removes every `x005F_`, after which an escape and its literal text look alike.
         if (part := reader.package.find(constants.SHARED_STRINGS)) is None:
             return
+        strings, tag = reader.shared_strings, f"{{{constants.SHEET_MAIN_NS}}}si"
         with reader.archive.open(part.PartName[1:]) as source:
-            for _, node in openpyxl.xml.functions.iterparse(source):
-                if node.tag == f"{{{constants.SHEET_MAIN_NS}}}si":
-                    reader.shared_strings.append(text_of(node))
+            events = openpyxl.xml.functions.iterparse(source, ("start", "end"))
+            _, root = next(events)
+            for event, node in events:
+                if event == "end" and node.tag == tag:
+                    strings.append(text_of(node))
                     node.clear()
+                    root.clear()
+                    if not len(strings) % _PROGRESS_STRINGS:
+                        on_progress()
 
     reader.read_strings = read_strings
     reader.read()
@@ -143,9 +150,11 @@ def _load_workbook(content: bytes) -> Any:
     return book
 
 
-def open_sheet(content: bytes, layout: ExcelLayout) -> Any:
+def open_sheet(
+    content: bytes, layout: ExcelLayout, on_progress: Callable[[], None] = lambda: None
+) -> Any:
     """Return the named sheet, or else the first visible one. Raises `UnreadableInput`."""
-    book = _load_workbook(content)
+    book = _load_workbook(content, on_progress)
     sheets = {sheet.title: sheet for sheet in book.worksheets}
     visible = [sheet for sheet in sheets.values() if sheet.sheet_state == "visible"]
     if layout.sheet and layout.sheet not in sheets:

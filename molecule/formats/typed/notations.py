@@ -50,10 +50,9 @@ def formatters(record: Shape, layout: object) -> dict[str, Callable[[Any], str]]
 
 
 def _notation(name: str, field: Shape, layout: object) -> FieldTypes | None:
-    table, kind = (
-        layout if isinstance(layout, TableLayout) else TableLayout(),
-        CELL_KIND_OF.get(field.family),
-    )
+    layout = getattr(layout, "dates", layout)  # A fixed-width layout has its formats there.
+    table = layout if isinstance(layout, TableLayout) else TableLayout()
+    kind = CELL_KIND_OF.get(field.family)
     if kind is None or cell_kind(table.kinds.get(name, "text")) != "text":
         return None  # The format's reader converts those.
     if kind.startswith("date") and (pattern := format_settings(field).get("date_format")):

@@ -130,7 +130,7 @@ async def test_a_packed_bomb_is_an_error_before_it_fills_the_memory(
     monkeypatch.setattr(
         reading.MEMORY_LIMIT, "bytes_max", 6_000_000
     )  # such documents take 700 bytes each
-    (tmp_path / "a").write_bytes(gzip.compress(line * 10_000))
+    (tmp_path / "a").write_bytes(gzip.compress(b"[]\n" + line * 10_000))
     config = f"{{type: file.read, connection: i, path: a, format: {format_}, compression: gzip}}"
     with pytest.raises(StepError, match="memory"):
         await perform(tmp_path, config, {})

@@ -194,10 +194,23 @@ async def test_a_file_that_is_only_touched_is_the_same_file(tmp_path: Path) -> N
         assert (names(root), len(cluster.settled)) == (["done/flights-1.csv"], 1), touched_at
 
 
+@pytest.mark.parametrize(
+    ("last", "setting"), [(b"\xfc;1\n", "`charset`"), (b"x;25.000\n", "layout.decimal")]
+)
+async def test_no_row_of_a_refused_file_is_submitted(
+    tmp_path: Path, last: bytes, setting: str
+) -> None:
+    (tmp_path / "flights-1.csv").write_bytes(b"a;b\n" + (b"x" * 600 + b";2\n") * 2_000 + last)
+    cluster = Cluster(finished=True)
+    await live(tmp_path, cluster)
+    ((place, reason),) = cluster.bad
+    assert (cluster.values(), place, setting in reason) == ([], "flights-1.csv", True)
+
+
 async def test_bad_rows_are_kept_apart_with_line_and_reason_and_the_rest_goes_on(
     tmp_path: Path,
 ) -> None:
-    rows = b'a,b\n1,2\n3\n\xff,4\n"5,6\n7,8\n'
+    rows = b'a,b\n1,2\n3\n4,4,4\n"5,6\n7,8\n'
     (tmp_path / "flights-1.csv").write_bytes(rows)
     cluster = Cluster(finished=True)
     await live(tmp_path, cluster)
@@ -209,7 +222,7 @@ async def test_bad_rows_are_kept_apart_with_line_and_reason_and_the_rest_goes_on
     ]
     assert [reason.split(":")[0].split(";")[0] for _, reason in cluster.bad] == [
         "the row has 1 fields, but the header has 2",
-        "invalid utf-8 at byte 0 of the row",
+        "the row has 3 fields, but the header has 2",
         "invalid CSV",
     ]
     assert names(tmp_path) == ["done/flights-1.csv"]

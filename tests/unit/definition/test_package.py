@@ -193,9 +193,10 @@ def test_every_table_that_a_step_names_in_a_list_travels_with_the_version() -> N
     assert "steps[0].tables[1]: unknown table two" in finding
 
 
-def test_a_table_that_is_not_utf_8_is_told_with_its_line() -> None:
+def test_a_table_that_is_not_utf_8_is_refused() -> None:
     built = with_files(tables__airlines=FILES["tables/airlines.csv"] + b"X,\xff\n")
-    assert [f.what for f in built.findings] == ["invalid utf-8 at byte 2 of the row"]
+    offset = len(FILES["tables/airlines.csv"]) + 2
+    assert [f.what for f in built.findings] == [f"invalid utf-8 at byte {offset}"]
 
 
 def test_only_a_line_end_ends_a_row_of_a_table() -> None:

@@ -58,7 +58,9 @@ def test_blocks_hold_the_records_of_the_row_reader(seed):
 )
 def test_a_row_of_totals_is_recognized(cell, total, count):
     content = ("n;m\n" + f"a;{cell}\n" * 400 + f"Total;{total}\n").encode()
-    (results, _), has_arrow = outcome(read_long, content, CsvLayout(delimiter=";"))
+    (results, _), has_arrow = outcome(
+        read_long, content, CsvLayout(delimiter=";", has_decimal=True)
+    )
     assert (len(results), has_arrow) == (count, True)
 
 

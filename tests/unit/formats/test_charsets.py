@@ -8,7 +8,6 @@ from molecule.formats.layouts import read_layout
 from molecule.formats.reading import read
 from molecule.formats.records import (
     CHARSETS,
-    BadRecord,
     ReadOptions,
     Record,
     UnreadableInput,
@@ -56,18 +55,28 @@ def test_content_round_trips_in_each_charset(format_: str, charset: str) -> None
             assert found == (value if isinstance(value, list) else [value])
 
 
-def test_half_a_pair_of_utf_16_spoils_its_record_alone() -> None:
+def test_half_a_pair_of_utf_16_makes_the_file_unreadable() -> None:
     content = "a\n1\n".encode("utf-16") + b"\x00\xd8" + "2\n3\n".encode("utf-16-le")
-    good, bad, last = read([content], ReadOptions("csv", "utf-16"))
-    assert isinstance(good, Record)
-    assert isinstance(last, Record)
-    assert (good.value, last.value) == ({"a": "1"}, {"a": "3"})
-    assert isinstance(bad, BadRecord)
-    assert (bad.line, bad.reason) == (3, "invalid utf-16 at byte 0 of the row")
+    with pytest.raises(UnreadableInput, match="invalid utf-16 at byte 10"):
+        list(read([content], ReadOptions("csv", "utf-16")))
+
+
+@pytest.mark.parametrize("format_", ["csv", "fixed_width", "json_lines", "lines"])
+@pytest.mark.parametrize("is_reopened", [False, True])
+def test_a_late_invalid_byte_refuses_the_file_before_its_first_record(
+    format_: str, is_reopened: bool
+) -> None:
+    chunks = [b'"a"\n'] * 1_000 + ['"ü"\n'.encode("cp1252")]
+    layout = read_layout(format_, FORMATS.get(format_, (None,))[0])
+    reopen = chunks.__iter__ if is_reopened else None
+    options = ReadOptions(format_, layout=layout, refuses_early=True, reopen=reopen)
+    fix = "save the file as UTF-8" if format_ == "json_lines" else "set `charset`"
+    with pytest.raises(UnreadableInput, match=f"invalid utf-8 at byte 4001; {fix}"):
+        next(read(iter(chunks), options))
 
 
 def test_half_a_character_at_the_end_makes_utf_16_unreadable() -> None:
-    with pytest.raises(UnreadableInput, match="invalid utf-16: truncated data"):
+    with pytest.raises(UnreadableInput, match="invalid utf-16 at byte 8"):
         list(read(["a\n1\n".encode("utf-16")[:-1]], ReadOptions("csv", "utf-16")))
 
 

@@ -12,9 +12,22 @@ from molecule.formats.streaming.long_files import read_long
 
 ODD_FIELDS = [
     "", " ", "NA", " x ", '"a;b,c"', '"a""b"', '"two\nlines"', '"open', 'in"side', '"a"b', "\x1a",
-    "a\rb", "\0", "x" * 300, "\udcff", ' "q"', "\u2028", "\u00a0", "1,5", '""',
+    "a\rb", "\0", "x" * 300, "1.250", '="07"', ' "q"', "\u2028", "\u00a0", "1,5", '""',
 ]  # fmt: skip
-ODD_LINES = ["", " ", ",,", ";;", "# note", "1", "1,2,3,4", "\x1a", "1,a,2\r3,b,4", "Total,,1"]
+ODD_LINES = [
+    "",
+    " ",
+    ",,",
+    ";;",
+    "# note",
+    "1",
+    "1,2,3,4",
+    "\x1a",
+    "1,a,2\r3,b,4",
+    "Total,,1",
+    "id,name,amount",
+    "Subtotal,,2",
+]
 LAYOUTS = [
     {}, {"nulls": [""]}, {"nulls": ["NA", ""]}, {"trim": True}, {"quote": "none"},
     {"footer_rows": 0}, {"footer_rows": 3}, {"kinds": {"id": "number"}, "nulls": ["NA"]},
@@ -50,7 +63,7 @@ def messy_file(rng):
     total = f"Total{mark}{mark}{count * count / 2}{tail}"
     lines += rng.choice([[], [total], [total, "", ""], [f"Sum{mark}{mark}1"], ["", "end of file"]])
     end = rng.choice(["\n", "\n", "\r\n", "\r"])
-    return (end.join(lines) + rng.choice(["", end])).encode(errors="surrogateescape")
+    return (end.join(lines) + rng.choice(["", end])).encode()
 
 
 @pytest.mark.parametrize("layout", LAYOUTS, ids=str)

@@ -174,8 +174,8 @@ def test_footers_are_skipped_only_if_declared_or_commented():
     totals = parse(f"{table}Total,,19.50\n,,\n")
     assert (totals.records, "holds the column totals" in totals.warnings) == (CLEAN, True)
     for row in ("Total,,19.51", "Total,Oil,19.50", "Eve,,19.50"):
-        assert len(parse(f"{table}{row}\n").records) == 3
-    assert "line 4, looks like a row of totals" in parse(f"{table}Total,,19.51\n").warnings
+        outcome = parse(f"{table}{row}\n")
+        assert (outcome.records, "looks like a row of totals" in outcome.bad["4"]) == (CLEAN, True)
     assert len(parse(f"{table}Total,,19.50\n", {"footer_rows": 0}).records) == 3
     assert len(parse("a;b\nx;1.200,50\ny;-0,25\nSumme;1.200,25\n").records) == 2
     assert parse(f"{table}Total,,19.50\n\n", {"footer_rows": 1}) == Outcome(CLEAN, {}, "")
@@ -256,12 +256,15 @@ def test_a_byte_order_mark_overrides_the_charset_of_xml():
 
 
 def test_a_wrong_charset_is_named():
-    assert parse("id,name\n1,ü\n".encode("utf-16-le")).records == [{"id": "1", "name": "ü"}]
-    assert "valid UTF-8" in parse("a\nMüller\n", charset="windows-1252").warnings
-    assert not parse("a\nMüller\n".encode("cp1252"), charset="windows-1252").warnings
-    outcome = parse("a,b\n1,Müller\n2,Bob\n".encode("cp1252"))
-    assert "set `charset`" in outcome.bad["2"]
-    assert outcome.records == [{"a": "2", "b": "Bob"}]
+    for codec in ("utf-16-le", "utf-16-be"):
+        content = "id,name\n1,ü\n".encode(codec)
+        with pytest.raises(UnreadableInput, match="set `charset: utf-16`"):
+            parse(content)
+        assert parse(content, charset="utf-16").records == [{"id": "1", "name": "ü"}]
+    content = "a,b\n1,Müller\n2,Bob\n".encode("cp1252")
+    with pytest.raises(UnreadableInput, match="invalid utf-8 at byte 7; set `charset`"):
+        parse(content)
+    assert parse(content, charset="windows-1252").records[0] == {"a": "1", "b": "Müller"}
 
 
 GERMAN = {

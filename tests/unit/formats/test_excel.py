@@ -275,27 +275,28 @@ def test_data_is_never_skipped_as_a_title(rows: Any) -> None:
     assert "header (row 1)" in bad_records(a_book(*rows))[0][1]
 
 
-@pytest.mark.parametrize(
-    ("book", "warning"),
-    [
-        (a_book(["a", "b"], ["x", 1], ["y", "1,5"]), "column b has both text and other cells"),
-        (a_book(["a", "b"], ["x", 1], ["Total", 1]), "row 3 looks like a total"),
-        (a_book(["zip"], [1067], form="00000"), "column zip with leading zeros"),
-    ],
-    ids=["mixed", "total", "zeros"],
-)
-def test_doubtful_values_are_reported(book: bytes, warning: str) -> None:
+def test_a_column_of_text_and_numbers_is_reported() -> None:
     options = ReadOptions("excel", layout=read_layout("excel", None))
-    list(read([book], options))
+    list(read([a_book(["a", "b"], ["x", 1], ["y", "1,5"])], options))
     (reported,) = options.report.warnings
-    assert warning in reported
+    assert "column b has both text and other cells" in reported
 
 
-def test_a_last_row_of_column_sums_is_skipped_unless_the_table_is_declared() -> None:
+@pytest.mark.parametrize(
+    ("form", "shown"), [("00000", "01067"), ('"D-"00000', "D-01067"), ('00" kg"', 1067)]
+)
+def test_a_code_has_the_zeros_that_excel_shows(form: str, shown: Any) -> None:
+    book = a_book(["zip"], [1067], form=form)
+    assert values(book) == [{"zip": shown}]
+    assert values(book, kinds={"zip": "integer"}) == [{"zip": 1067}]
+
+
+def test_a_last_row_of_column_sums_is_skipped_unless_it_is_declared_a_record() -> None:
     rows = [["who", "amount"], ["Total", 0.1], ["Bob", 0.2]]
     assert [row["who"] for row in values(a_book(*rows, ["Total", 0.3]))] == ["Total", "Bob"]
-    assert len(values(a_book(*rows, ["Total", 0.4]))) == 3
-    assert len(values(a_book(*rows, ["Total", 0.3]), first_row=1)) == 3
+    ((place, reason),) = bad_records(a_book(*rows, ["Total", 0.4]))
+    assert (place, "looks like a row of totals" in reason) == ("Orders!4:4", True)
+    assert len(values(a_book(*rows, ["Total", 0.3]), footer_rows=0)) == 3
 
 
 @pytest.mark.parametrize(
@@ -410,6 +411,26 @@ def test_elements_that_would_fill_the_memory_are_not_read(monkeypatch: pytest.Mo
     monkeypatch.setattr(excel_archive, "_TAGLESS_BYTES_MAX", 300_000)
     with pytest.raises(UnreadableInput, match="300000 bytes without an XML tag"):
         read_records(changed(book, SHEET, "<sheetData>", f"{' ' * 1_000_000}<sheetData>"))
+
+
+def test_distinct_texts_have_a_limit_of_their_own(monkeypatch: pytest.MonkeyPatch) -> None:
+    rows = [{"a": f"a{n}", "b": f"b{n}", "c": f"c{n}"} for n in range(1_000)]
+    packed = io.BytesIO()
+    with xlsxwriter.Workbook(packed) as book:
+        sheet = book.add_worksheet()
+        for number, row in enumerate([{name: name for name in "abc"}, *rows]):
+            sheet.write_row(number, 0, row.values())
+    monkeypatch.setattr(excel_archive, "_ELEMENTS_MAX", 2_000)
+    progress = []
+    options = ReadOptions(
+        "excel", layout=read_layout("excel", None), on_progress=lambda: progress.append(1)
+    )
+    records = read([packed.getvalue()], options)
+    assert (next(records).value, bool(progress)) == (rows[0], True)
+    assert [one.value for one in records] == rows[1:]
+    monkeypatch.setattr(excel_archive, "_STRINGS_MAX", 3_000)
+    with pytest.raises(UnreadableInput, match="more distinct texts than the limit of 3000"):
+        read_records(packed.getvalue())
 
 
 def test_an_archive_that_lies_about_a_size_is_not_believed() -> None:

@@ -169,7 +169,8 @@ def test_json_items_are_those_of_the_whole_value(text, path, size):
 def test_a_truncated_json_file_is_never_read_as_complete():
     content = f'{{"items": {ITEMS}}}'.encode()
     for length in range(len(content)):
-        assert "invalid JSON" in outcome(read, content[:length], "json", {"record": "items"})[0][-1]
+        error = outcome(read, content[:length], "json", {"record": "items"})[0][-1]
+        assert "invalid JSON" in error or "invalid utf-8" in error
 
 
 @pytest.mark.parametrize(

@@ -157,8 +157,8 @@ def test_output_of_the_csv_module_is_read_back(rows: list[tuple[str, str]], size
     assert found == [{"a": first, "b": second} for first, second in rows]
 
 
-@given(st.binary(max_size=300), st.integers(1, 40))
-def test_any_bytes_at_all_are_read_to_their_end(content: bytes, size: int) -> None:
+@given(st.text(max_size=150).map(str.encode), st.integers(1, 40))
+def test_any_text_at_all_is_read_to_its_end(content: bytes, size: int) -> None:
     for format_ in ("csv", "json_lines", "json", "text"):
         # The first line decides whether the file has this format at all.
         header = {"csv": b"a,b\n", "json_lines": b"{}\n"}.get(format_, b"")

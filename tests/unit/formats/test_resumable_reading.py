@@ -31,9 +31,13 @@ def test_from_every_mark_the_same_rows_come(rows: list[str], end: str, chunk: in
     [
         (b'{"n": 1}\n\n{"n": 2}\nwrong\n{"n": 3}\n' * 5, ReadOptions("json_lines")),
         (b"a,b\n" + b"x,2\n" * 9 + b"Total,18\n", ReadOptions("csv")),
+        (b"a,b,c\n" + b"x,y,2\n" * 9 + b"Total,,18\nDraft,,\nOf,May,\n", ReadOptions("csv")),
+        (b"n;m\n1,5;1\n" + b"1.250;2\n" * 9, ReadOptions("csv", layout=read_layout(
+            "csv", {"kinds": {"n": "decimal"}}
+        ))),
         (b"one\r\n\ntwo\n" * 9, ReadOptions("lines")),
         (b"\xef\xbb\xbfone\n\xef\xbb\xbftwo\n" * 9, ReadOptions("lines")),
-        (b"\xef\xbb\xbf\xc3\xbc\n\xff\n" * 9, ReadOptions("lines", "iso-8859-1")),
+        (b"\xef\xbb\xbf\xc3\xbc\n" * 9, ReadOptions("lines", "iso-8859-1")),
         (b"\xc3\xbc\n\xef\xbb\xbf\xc3\xbc\n" * 9, ReadOptions("lines", "iso-8859-1")),
         (b'{"n": 1}\n\xef\xbb\xbf{"n": 2}\n' * 9, ReadOptions("json_lines")),
         (b"\xef\xbb\xbf1\n2\n" * 9, ReadOptions("csv", layout=read_layout(

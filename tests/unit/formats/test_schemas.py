@@ -127,17 +127,16 @@ def test_csv_follows_the_notation_of_its_layout() -> None:
     content = write_with([item(1), {"sku": "A"}], "csv", named(ITEM), layout)
     assert content == b"00001;1;1,50;true;02.01.2025\r\nA;;;;\r\n"
     first, second, point, empty = read_with(
-        content + b"B;;1.5;;\n;1;;;\n", "csv", named(ITEM), layout
+        content + b"B;;1.5;;\n;2;;;\n", "csv", named(ITEM), layout
     )
     assert (first.value, second.value["price"]) == (item(1), None)
     assert point.reason.startswith('price: expected a number such as 1234,5, got "1.5"')
     assert empty.reason.startswith("sku: expected text, got null")
 
 
-def test_a_local_notation_leads_to_its_setting() -> None:
-    price, day = read_with(b"sku;price;day\nA;1,5;\nB;;02.01.2025\n", "csv", named(ITEM))
-    assert price.reason.endswith("check layout.decimal and layout.thousands")
-    assert day.reason.endswith("check layout.date_format")
+def test_a_local_notation_is_taken_from_the_file() -> None:
+    price, day = read_with(b"SKU;Price;Day\nA;1,5;\nB;1.250;22.01.2025\n", "csv", named(ITEM))
+    assert (price.value["price"], day.value["price"], day.value["day"]) == (1.5, 1250, "2025-01-22")
 
 
 @pytest.mark.parametrize("rule", [{"maximum": 20}, {"multipleOf": 2}, {"not": {"const": 3}}])

@@ -1,4 +1,4 @@
-"""CSV and Excel take the same reading settings, and report what they may have misread."""
+"""CSV and Excel take the same reading settings, and give no extra row as a record."""
 
 import bz2
 import csv
@@ -111,23 +111,24 @@ def test_a_header_in_another_case_gets_the_declared_spelling(format_):
 @BOTH
 @pytest.mark.parametrize("count", [2, 700, 701, 702])
 @pytest.mark.parametrize("notes", [1, 3])
-def test_totals_above_notes_are_reported(format_, count, notes):
+def test_totals_above_notes_are_no_records(format_, count, notes):
     rows = [[f"A{at}", "x", 2] for at in range(count)]
     footer = [["Total", None, 2 * count], *[["All prices include VAT"]] * notes]
     content = a_file(format_, ["sku", "name", "pieces"], *rows, *footer)
     values, warnings = outcome(format_, content, in_blocks=True)
-    assert len(values) == count + len(footer)
-    assert f"{count + 2} looks like a row of totals with notes" in warnings
-    assert f"footer_rows to {len(footer)}" in warnings
+    assert [one["sku"] for one in values[:count]] == [row[0] for row in rows]
+    reason = f"looks like a note; to skip it, set layout.footer_rows to {len(footer)}"
+    assert [reason in one for one in values[count:]] == [True] * notes
+    assert f"{count + 2} holds the column totals" in warnings
     values, warnings = outcome(format_, content, in_blocks=True, footer_rows=len(footer))
     assert (len(values), warnings) == (count, "")
-    assert "totals" not in outcome(format_, content, footer_rows=0)[1]
+    assert outcome(format_, content, footer_rows=0)[0][count]["sku"] == "Total"
 
 
 @BOTH
 @pytest.mark.parametrize("count", [2, 701])
 @pytest.mark.parametrize(
-    ("last", "warning"),
+    ("last", "reason"),
     [
         ([None, None, "sum"], "total"),
         (["Gesamtergebnis", None, "sum"], "total"),
@@ -137,55 +138,135 @@ def test_totals_above_notes_are_reported(format_, count, notes):
         (["A9"], ""),
     ],
 )
-def test_a_last_row_that_is_no_record_is_reported_whatever_its_label(format_, count, last, warning):
+def test_a_last_row_that_is_no_record_is_invalid_whatever_its_label(format_, count, last, reason):
     rows = [[f"A{at}", "x", 2.5] for at in range(count)]
     last = [2.5 * count if cell == "sum" else cell for cell in last]
     content = a_file(format_, ["sku", "name", "amount"], *rows, last)
-    values, warnings = outcome(format_, content, in_blocks=True)
-    assert len(values) == count + 1
-    assert f"{count + 2}" in warnings and warning in warnings if warning else not warnings
-    assert outcome(format_, content, footer_rows=0)[1] == ""
+    *records, judged = outcome(format_, content, in_blocks=True)[0]
+    assert [one["sku"] for one in records] == [row[0] for row in rows]
+    assert reason in judged if reason else judged["sku"] == "A9"
+    assert isinstance(outcome(format_, content, footer_rows=0)[0][-1], dict)
 
 
 @BOTH
-def test_a_record_named_total_among_others_is_not_reported(format_):
-    content = a_file(format_, ["name", "n"], ["Shell", 1], ["Total", 2], ["Eni", 3])
-    assert outcome(format_, content)[1] == ""
+@pytest.mark.parametrize(
+    "rows",
+    [
+        [["Shell", "x", 1], ["Total", "y", 2], ["Eni", "z", 3]],
+        [["A", None, 1], ["B", None, 1], ["C", None, 2]],
+        [["A", "x", 0], ["B", "x", 0], ["C", None, 0]],
+        [["Acme Trading Company"], ["B", "x", 1], ["Nut and Bolt Works"]],
+        [["A", "x", "n/a"], ["B", "x", 1], ["C", "x", 2]],
+    ],
+)
+def test_records_that_resemble_extra_rows_stay(format_, rows):
+    values, _ = outcome(format_, a_file(format_, ["name", "note", "n"], *rows))
+    assert [one["name"] for one in values] == [row[0] for row in rows]
 
 
-def test_merged_cells_are_reported_or_repeated():
-    book = openpyxl.Workbook()
-    for row in (["order", "sku", "fee"], [1, "A", 5], [None, "B"], [None, "C"], [2, "D", 6]):
+@BOTH
+@pytest.mark.parametrize("count", [3, 300])
+@pytest.mark.parametrize(
+    ("row", "reason"),
+    [
+        (["sku", "name", "n"], ""),
+        (["\ufeffSKU", "Name", "N"], ""),
+        (["Subtotal", None, 6], "totals"),
+        ([None, "North Total", 6], "totals"),
+    ],
+)
+def test_an_extra_row_between_records_is_skipped_or_invalid(format_, count, row, reason):
+    rows = [[f"A{at}", "x", 2] for at in range(count)]
+    content = a_file(format_, ["sku", "name", "n"], *rows, row, *rows, *rows)
+    values, _ = outcome(format_, content, in_blocks=True)
+    if reason:
+        assert reason in values.pop(count)
+    assert [one["sku"] for one in values] == [one[0] for one in rows] * 3
+
+
+@BOTH
+def test_a_second_header_in_another_order_ends_the_file(format_):
+    content = a_file(format_, ["sku", "name"], ["A", "x"], ["name", "sku"], ["y", "B"])
+    with pytest.raises(UnreadableInput, match="line 3 is another header"):
+        outcome(format_, content)
+
+
+@BOTH
+def test_a_row_of_units_is_invalid(format_):
+    rows = [[None, "kg"], ["A", 1], ["B", 2]]
+    units, *records = outcome(format_, a_file(format_, ["sku", "weight"], *rows))[0]
+    assert ("a row of units" in units, [one["sku"] for one in records]) == (True, ["A", "B"])
+
+
+@BOTH
+@pytest.mark.parametrize(
+    "rows",
+    [
+        [[1, "Ann", 5], [2, "Bob", 7]],
+        [[1, "Ann", 5]],
+        [["Ann", "2026-03-01"], ["Bob", "2026-03-02"]],
+        [["Ann", "ann@example.org"], ["Bob", "bob@example.org"]],
+    ],
+)
+def test_a_first_record_is_not_lost_as_a_header(format_, rows):
+    content, names = a_file(format_, *rows), list("abc")[: len(rows[0])]
+    with pytest.raises(UnreadableInput, match=r"line 1 should name the columns.*`header: false`"):
+        outcome(format_, content)
+    assert len(outcome(format_, content, header=False, columns=names)[0]) == len(rows)
+    assert len(outcome(format_, content, header=True)[0]) == len(rows) - 1
+
+
+@BOTH
+@pytest.mark.parametrize("name", [2025, "2026-03-01"])
+def test_years_and_dates_can_name_columns(format_, name):
+    values, _ = outcome(format_, a_file(format_, ["land", name], ["DE", 7], ["FR", 8]))
+    assert [int(one[str(name)]) for one in values] == [7, 8]
+
+
+def test_merged_text_and_dates_repeat_but_a_number_needs_the_setting():
+    book, day = openpyxl.Workbook(), dt.date(2026, 3, 1)
+    header = ["order", "day", "sku", "fee"]
+    for row in (header, ["X", day, "A", 5], [None, None, "B", 1], ["Y", day, "C", 6]):
         book.active.append(row)
-    book.active.append(["Total", None, 11])
-    book.active.merge_cells("A2:A3")
-    book.active.merge_cells("C2:C4")
-    content = saved(book)
+    book.active.append(["Z", day, "D"])
+    book.active.append(["Total", None, None, 12])
+    for cells in ("A2:A3", "B2:B3", "D4:D5", "A6:C6"):
+        book.active.merge_cells(cells)
 
-    def columns(**settings):
-        values, warnings = outcome("excel", content, **settings)
-        return [(one["order"], one["fee"]) for one in values], warnings.count("span several rows")
+    def rows(**settings):
+        values, _ = outcome("excel", saved(book), **settings)
+        return [one if isinstance(one, str) else tuple(one.values()) for one in values]
 
-    as_stored = [(1, 5), (None, None), (None, None), (2, 6)]
-    assert columns() == (as_stored, 2)
-    assert columns(merged_cells="first") == (as_stored, 0)
-    assert columns(merged_cells="repeat") == ([(1, 5), (1, 5), (None, 5), (2, 6)], 0)
+    *valid, invalid = rows()
+    iso = "2026-03-01"
+    assert valid == [("X", iso, "A", 5), ("X", iso, "B", 1), ("Y", iso, "C", 6)]
+    assert "set layout.merged_cells" in invalid
+    assert rows(merged_cells="repeat") == [*valid, ("Z", iso, "D", 6)]
+    assert rows(merged_cells="first")[1::2] == [(None, None, "B", 1), ("Z", iso, "D", None)]
+    assert rows(kinds={"fee": "text"})[-1] == ("Z", iso, "D", "6")
+
+
+def test_a_heading_that_is_merged_across_the_table_is_invalid():
+    book = openpyxl.Workbook()
+    for row in (["sku", "name"], ["A", "x"], ["North"], ["B", "y"]):
+        book.active.append(row)
+    book.active.merge_cells("A3:B3")
+    first, heading, last = outcome("excel", saved(book))[0]
+    assert (first["sku"], "such as a heading" in heading, last["sku"]) == ("A", True, "B")
 
 
 @pytest.mark.parametrize("field", ['="00123"', '"=""00123"""'])
 @pytest.mark.parametrize(("before", "in_blocks"), [(0, False), (300, True), (12_000, True)])
-def test_a_text_formula_is_reported_or_unwrapped(field, before, in_blocks):
+def test_a_text_formula_is_read_as_its_text(field, before, in_blocks):
     lines = ["zip,n", *["7,1"] * before, f"{field},1", *["7,1"] * 20]
     content = "\n".join(lines).encode()
 
     def cell(**settings):
         values, warnings = outcome("csv", content, in_blocks=in_blocks, **settings)
-        return values[before]["zip"], "layout.text_formulas" in warnings
+        return values[before]["zip"], warnings
 
-    assert cell() == ('="00123"', True)
-    assert cell(text_formulas="keep") == ('="00123"', False)
-    assert cell(text_formulas="unwrap") == ("00123", False)
-    assert cell(text_formulas="unwrap", kinds={"zip": "integer"}) == (123, False)
+    assert cell() == ("00123", "")
+    assert cell(kinds={"zip": "integer"}) == (123, "")
 
 
 @pytest.mark.parametrize(

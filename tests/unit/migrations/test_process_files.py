@@ -265,7 +265,9 @@ def test_the_table_agrees_with_the_components():
             assert (setting.name.partition(".")[0] in fields[type_]) != is_removed, setting.name
     for (old, new), types in process_settings.RENAMED.items():
         assert all(new in fields[one] and old not in fields[one] for one in types), old
-    assert removed_settings.FIELDS.keys() <= {one.name for one in process_settings.SETTINGS}
+    assert removed_settings.FIELDS.keys() <= {
+        one.name.removeprefix("layout.") for one in process_settings.SETTINGS
+    }
 
 
 def test_every_step_with_paths_is_searched():

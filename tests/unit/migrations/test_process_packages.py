@@ -93,6 +93,27 @@ def test_a_stored_version_is_held_if_its_keys_cannot_be_kept(key, mapped, is_hel
     assert not opened(checked).hold
 
 
+@pytest.mark.parametrize("other", ["", ", trim: true"])
+def test_a_stored_version_opens_without_text_formulas(other):
+    step = "{id: rows, type: split, format: csv, layout: {text_formulas: %s" + other + "}}"
+    assert not opened(stored(step % "unwrap", 2)).hold
+    assert (
+        "text_formulas"
+        not in orjson.loads(process_packages.migrate(stored(step % "unwrap", 2)))["files"][FILE]
+    )
+    assert "`layout.text_formulas: keep` in step rows" in opened(stored(step % "keep", 2)).hold
+
+
+@pytest.mark.parametrize(("format_", "is_held"), [("excel", True), ("csv", False)])
+def test_a_stored_version_is_held_if_a_workbook_may_give_other_keys(format_, is_held):
+    content = stored(
+        f"{{id: rows, type: split, format: {format_}}}, {{id: new, type: dedup, key: id}}", 2
+    )
+    old, new = (process_packages.with_marks_of_age(content, at, {12: 1, 13: 9}) for at in (5, 10))
+    assert ("shows leading zeros" in opened(old).hold) == is_held
+    assert not opened(new).hold
+
+
 def test_a_stored_version_is_held_if_its_own_idempotency_key_was_not_sent():
     step = "{id: pay, type: http.request, connection: api, headers: {Idempotency-Key: '${id}'}}"
     content = orjson.loads(stored(step, 2))

@@ -616,10 +616,10 @@ class FileTrigger(CoreCapabilities, ABC):
         reading = FileProgress(self.name, content, group, progress, context.now_ms(), prefix)
         reading.may_be_corrected = self._takes_corrections
         duplicates_before = context.duplicate_count
-        declared = self._declared(context.client)
+        declared = replace(self._declared(context.client), reopen=content.chunks)
         try:
             if self._per_document:
-                parsed = read(content.chunks(), declared)
+                parsed = read(content.chunks(), replace(declared, refuses_early=True))
                 with dedicated_thread() as thread:
                     await self._submit_records(context, reading, parsed, thread)
             else:

@@ -142,29 +142,15 @@ async def test_a_preview_detects_settings_and_reads_a_bounded_part(api):
     assert (result["compression"], result["layout"]["delimiter"]) == ("gzip", ";")
 
 
-async def test_a_preview_detects_windows_1252_and_names_a_word_to_check(api):
-    content = b"id;name\n" + b"1;Ada\n" * 50_000 + "2;Müller €\n".encode("cp1252")
-    short = "id;name\n2;Müller €\n".encode("cp1252")
+async def test_a_preview_of_another_charset_needs_the_setting(api):
+    content = "id;name\n2;Müller €\n".encode("cp1252")
+    body = upload("a.csv", content, charset="windows-1252")
 
-    late = await api("POST files/preview", upload("a.csv", content), model=FilePreview)
-    result = await api("POST files/preview", upload("a.csv", short), model=FilePreview)
+    refused = await api("POST files/preview", upload("a.csv", content), status=400)
+    result = await api("POST files/preview", body, model=FilePreview)
 
-    assert (late["charset"], result["charset"]) == ("windows-1252", "windows-1252")
+    assert "invalid utf-8 at byte 11; set `charset`" in str(refused)
     assert result["records"] == [{"id": "2", "name": "Müller €"}]
-    assert '"Müller"' in result["warnings"][0]
-
-
-async def test_a_preview_guesses_no_charset_against_the_evidence_or_a_setting(api):
-    for row, settings in (
-        ("Москва".encode("cp1251"), {}),
-        ("Gödel".encode() + b"\n2;M\xfcller", {}),
-        (b"M\xfcller", {"charset": "utf-8"}),
-    ):
-        body = upload("a.csv", b"id;name\n1;" + row + b"\n", **settings)
-
-        result = await api("POST files/preview", body, model=FilePreview)
-
-        assert (result["charset"], len(result["rejected"])) == ("utf-8", 1)
 
 
 async def test_a_preview_applies_a_schema(api):

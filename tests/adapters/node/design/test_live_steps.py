@@ -178,7 +178,7 @@ async def test_long_queries_and_files_give_their_first_records(api, tmp_path):
 @pytest.mark.usefixtures("services")
 @pytest.mark.parametrize("more_rows", [1, 5_000])
 async def test_a_read_names_the_rows_that_only_an_error_file_would_get(api, tmp_path, more_rows):
-    (tmp_path / "a.csv").write_bytes(b"id,name\n1,Ada\n2,M\xfcller\n" + b"3,Bo\n" * more_rows)
+    (tmp_path / "a.csv").write_bytes(b"id,name\n1,Ada\n2,Bo,x\n" + b"3,Bo\n" * more_rows)
     read = "{id: it, type: file.read, connection: here, path: a.csv, format: csv}"
     report = "[{id: why, type: error.describe}, {id: skip, type: stop}]"
     rows = (
@@ -189,7 +189,7 @@ async def test_a_read_names_the_rows_that_only_an_error_file_would_get(api, tmp_
     ran = await run_step(api, draft(local("file", f"{{root: '{tmp_path}'}}"), read, rows))
 
     (unread,) = ran["unread_rows"]
-    assert unread.startswith("a.csv:3: invalid utf-8")
+    assert unread.startswith("a.csv:3: the row has 3 fields")
 
 
 @pytest.mark.usefixtures("services")

@@ -61,7 +61,7 @@ const TABLE: Record<string, FieldSchema> = {
   kinds: { ...mapOf(choiceOf(KINDS)), label: "Column types" },
   first_row: { ...INTEGER, minimum: 1, description: "The row at which the table starts." },
   nulls: { ...TEXTS, label: "Values that mean null" },
-  decimal: { ...choiceOf({ ".": "Point", ",": "Comma" }), default: ".", label: "Decimal mark" },
+  decimal: { ...choiceOf({ ".": "Point", ",": "Comma" }), label: "Decimal mark" },
   thousands: {
     ...choiceOf({ ",": "Comma", ".": "Point", " ": "Space", "'": "Apostrophe" }),
     label: "Thousands separator",
@@ -84,10 +84,6 @@ const CSV = objectOf({
   delimiter: choiceOf({ "": "Automatic", ",": "Comma", ";": "Semicolon", "\t": "Tab", "|": "Bar" }),
   ...TABLE,
   kinds: { ...TABLE.kinds, description: "A column without a type is read as text." },
-  text_formulas: {
-    ...choiceOf({ unwrap: "Read as 00123", keep: "Keep as written" }),
-    label: 'Values such as ="00123"',
-  },
   quote: { ...choiceOf({ '"': "Double quote", "'": "Single quote", none: "None" }), default: '"' },
   line_end: { ...LINE_END, default: "crlf" },
   escape_formulas: { enum: ["default", "strict", "none"] },
@@ -96,8 +92,8 @@ const EXCEL = objectOf({
   sheet: TEXT,
   ...TABLE,
   merged_cells: {
-    ...choiceOf({ repeat: "Repeat the value in each row", first: "Only the first row has it" }),
-    label: "Cells that span rows",
+    ...choiceOf({ repeat: "Repeat the value in each cell", first: "Only the first cell has it" }),
+    label: "Merged cells",
   },
   types: WRITTEN_TYPES,
 });

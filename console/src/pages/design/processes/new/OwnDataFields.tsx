@@ -18,6 +18,14 @@ import type { Subject } from "./templateFiles";
 
 /** The most that a preview returns. A repeated key can be anywhere in the file. */
 const RECORDS_MAX = 50_000;
+const CHARSETS = [
+  { value: "utf-8", label: "UTF-8" },
+  { value: "windows-1252", label: "Western European (Windows-1252)" },
+  { value: "windows-1250", label: "Central European (Windows-1250)" },
+  { value: "windows-1251", label: "Cyrillic (Windows-1251)" },
+  { value: "shift_jis", label: "Japanese (Shift JIS)" },
+  { value: "utf-16", label: "UTF-16" },
+];
 const WITHOUT = "Without one, the draft starts with an example.";
 
 interface Props {
@@ -60,8 +68,9 @@ export function OwnFile({ starter, own, onChange }: Props) {
   const input = useRef<HTMLInputElement>(null);
   const isFile = starter.from === "file";
   const upload = useMutation({
-    async mutationFn(file: File) {
-      const preview = await requestPreview(file, RECORDS_MAX);
+    async mutationFn({ file, encoding }: { file: File; encoding: string }) {
+      const settings = { charset: encoding } as Parameters<typeof requestPreview>[2];
+      const preview = await requestPreview(file, RECORDS_MAX, settings);
       const { format, charset, compression, layout } = preview;
       const fields = starter.readsMembers
         ? membersOf(preview.records)
@@ -82,6 +91,8 @@ export function OwnFile({ starter, own, onChange }: Props) {
       return [...preview.warnings.map(capitalize), ...unread];
     },
   });
+  const chosen = upload.variables;
+  const asksEncoding = chosen?.encoding !== "utf-8" || upload.error?.message.includes("`charset");
   return (
     <>
       <div className="row">
@@ -100,10 +111,18 @@ export function OwnFile({ starter, own, onChange }: Props) {
         aria-label="Your file"
         hidden
         onChange={({ target }) => {
-          if (target.files?.[0]) upload.mutate(target.files[0]);
+          if (target.files?.[0]) upload.mutate({ file: target.files[0], encoding: "utf-8" });
           target.value = "";
         }}
       />
+      {chosen && asksEncoding && (
+        <Select
+          label="Encoding"
+          value={chosen.encoding}
+          onChange={(encoding) => upload.mutate({ ...chosen, encoding })}
+          options={CHARSETS}
+        />
+      )}
       <Misfits title="Check the file" problems={upload.data ?? []} />
       <ErrorNotice error={upload.error} />
     </>

@@ -208,6 +208,12 @@ export function declaredTypes(columns: readonly NewColumn[]): Record<string, str
   return Object.fromEntries(typed.map(({ name, type }) => [name, type]));
 }
 
+/** Return the file's `kinds`, which keep the text of each number that the mapping converts. */
+export function convertedKinds(columns: readonly NewColumn[]): Record<string, string> {
+  const numbers = columns.filter((column) => conversionOf(column)?.kind === "number");
+  return Object.fromEntries(numbers.map(({ field }) => [field, "text"]));
+}
+
 /** Return two invented values that a converted column accepts. */
 export function inventFor({ type, format }: NewColumn): string[] | undefined {
   if (type === "boolean") return ["true", "false"];

@@ -17,7 +17,7 @@ import { setValue } from "@/process/edit";
 import { parseProcess } from "@/process/model";
 import { fieldsAt, pathsIn, without } from "../../files";
 import type { Files } from "../../files";
-import { declaredTypes, expressionFor, inventFor, storedKey } from "./newTable";
+import { convertedKinds, declaredTypes, expressionFor, inventFor, storedKey } from "./newTable";
 import type { NewColumn } from "./newTable";
 import { countRepeats, EXAMINED_MAX, inventLike, looksLikeValue } from "./sampleValues";
 import { processPath } from "./templateFiles";
@@ -152,6 +152,13 @@ function invented(field: OwnField, number: number): unknown {
 
 function createdColumns({ existing, newTable = [] }: OwnData): readonly NewColumn[] {
   return existing ? [] : newTable;
+}
+
+/** Return the file's settings. A reader refuses `1.000` in a column without a type. */
+function fileSettings(own: OwnData): Fields | undefined {
+  const kinds = convertedKinds(createdColumns(own));
+  if (!Object.keys(kinds).length) return own.read;
+  return { ...own.read, layout: { ...(own.read?.layout as Fields | undefined), kinds } };
 }
 
 function createdColumn(own: OwnData, field: string): NewColumn | undefined {
@@ -372,7 +379,7 @@ export const STARTERS: Record<string, Starter | undefined> = {
       return {
         description: `Load ${own.source} into ${own.target} every night, and list bad rows in an error file.`,
         steps: [
-          { id: "read-file", type: "file.read", ...folder, path, ...own.read },
+          { id: "read-file", type: "file.read", ...folder, path, ...fileSettings(own) },
           { id: "each-row", type: "try", each: true, body, catch: [{ errors: ["data"], steps }] },
           { id: "require-saved-rows", type: "assert", that: "true", when_empty: "fail" },
         ],
