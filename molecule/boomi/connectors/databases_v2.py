@@ -38,8 +38,8 @@ function($request, $name) {(
     "jdbc_row": r"""/* A row of Database V2: decimals are numbers, and timestamps have no T. */
 function($row, $numbers) {
   $merge($each($row, function($value, $name) {{
-    $name: $type($value) != "string" ? $value
-      : $name in $numbers ? $number_field($value)
+    $name: $name in $numbers and $exists($value) ? $number_field($value)
+      : $type($value) != "string" ? $value
       : $replace($value, /^(\d{4}-\d\d-\d\d)T([\d:]{8}(\.\d{6})?(\+00:00)?)$/, "$1 $2")
   }}))
 }

@@ -126,6 +126,7 @@ async def test_a_server_that_dies_answers_again_when_it_is_back(
 ) -> None:
     await performed(client, SEND, ROW, key="e1/tell/0")
     await server.kill()
+    await error_of(client)  # It may be written to the socket before the client sees the loss.
     assert await error_of(client) == (ErrorClass.TRANSIENT_DEFINITE, "unreachable")
     await server.start()
     await performed(client, SEND, ROW, key="e2/tell/0")

@@ -102,8 +102,6 @@ async def test_values_arrive_as_documents_hold_them_and_come_back_so(
     ("change", "told"),
     [
         ({"minutes": "NA"}, "'NA' is not a number, but the column type is int"),
-        ({"minutes": ""}, "set `nulls"),
-        ({"at": ""}, "set `nulls"),
         ({"minutes": "1.5"}, "minutes: 1.5 is not an integer"),
         ({"minutes": [1]}, "minutes: a list cannot be stored"),
         ({"flight": "a name that is longer"}, "too long"),

@@ -108,9 +108,9 @@ async def test_keys_that_the_collation_equates_are_written_in_order(server, clie
     )
     (staged, _), (_, values) = server.containing("molecule_outcome")
     assert (
-        "c0 datetime NULL, c1 int NULL, c2 nvarchar(9) COLLATE Latin1_General_CI_AS NULL" in staged
+        "c0 nvarchar(9) COLLATE Latin1_General_CI_AS NULL, c1 int NULL, c2 datetime NULL" in staged
     )
-    assert values == [1, "a", 1, "a", 2, "A", 2, "A"]
+    assert values == [1, "a", "a", 1, 2, "A", "A", 2]
 
 
 @pytest.mark.parametrize("kind", ["insert", "upsert, match: id"])

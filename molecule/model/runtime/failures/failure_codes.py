@@ -105,7 +105,7 @@ EXPLANATIONS: Final[Mapping[str, tuple[str, str]]] = {
     ),
     "row_changed": (
         "after a wait or a long outage, a new read did not return the row as it was first read",
-        "discard the dead letter if the source is right, or else use `molecule repair --rows stored`",
+        "discard the dead letter if the source is right, or use `molecule repair --rows stored`",
     ),
     "result_purged": (
         "a `dispatch` step waited for an execution whose result has been purged",
