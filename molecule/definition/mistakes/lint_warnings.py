@@ -18,7 +18,6 @@ from molecule.definition.shapes import flow
 from molecule.definition.shapes.problems import Keys
 from molecule.definition.syntax.findings import OptionalAdvisory, Refusal
 from molecule.definition.syntax.safe_yaml import YamlNode, all_nodes
-from molecule.definition.syntax.warning_codes import WarningCode
 from molecule.expression.expression import Expression
 from molecule.model.errors import Finding
 from molecule.model.types.shapes import Kind, Shape
@@ -82,9 +81,8 @@ def _finding(file: str, where: str, node: YamlNode, keys: Keys, mistake: Mistake
         elif isinstance(key, str) and key in node.items:
             where, node = f"{where}.{key}".removeprefix("."), node.items[key]
     position = (node.line, node.column)
-    kind = Refusal if mistake.code is Severity.ERROR else OptionalAdvisory
-    code = mistake.code if isinstance(mistake.code, WarningCode) else ""
-    return kind(file, *position, where, mistake.what, mistake.hint, code)
+    kind = Refusal if mistake.severity is Severity.ERROR else OptionalAdvisory
+    return kind(file, *position, where, mistake.what, mistake.hint)
 
 
 def _of_settings(step: StepNode, is_field: literal_text.IsField) -> _Located:

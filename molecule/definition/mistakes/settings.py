@@ -11,7 +11,6 @@ from molecule.component.spec import FieldKind
 from molecule.definition.analysis import step_roles
 from molecule.definition.process.model import StepNode
 from molecule.definition.shapes.problems import Keys
-from molecule.definition.syntax.warning_codes import WarningCode
 from molecule.expression.expression import Expression, Expressions, Nested
 from molecule.expression.template import StringTemplate, Template
 
@@ -36,7 +35,7 @@ class Severity(Enum):
 class Mistake(NamedTuple):
     """A probable mistake. Invariant: its text holds no value from a document."""
 
-    code: WarningCode | Severity
+    severity: Severity
     what: str
     hint: str
 

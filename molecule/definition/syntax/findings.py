@@ -6,7 +6,6 @@ from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import replace
 
-from molecule.definition.syntax.warning_codes import WarningCode
 from molecule.model.errors import Finding
 
 
@@ -70,23 +69,11 @@ class Findings:
         """Record a warning about something that is valid but risky."""
         self._append(self.warnings, Finding(self.file, *position, where, what, hint, code))
 
-    def advise(
-        self, position: tuple[int, int], where: str, what: str, hint: str = "", code: str = ""
-    ) -> None:
-        """Record an `Advisory` among the warnings."""
-        self._append(self.warnings, Advisory(self.file, *position, where, what, hint, code))
-
     def refuse_deployment(
         self, position: tuple[int, int], where: str, what: str, hint: str
     ) -> None:
         """Record a `Refusal` for something that is certainly wrong."""
         self._append(self.warnings, Refusal(self.file, *position, where, what, hint))
-
-    def risk(
-        self, code: WarningCode, position: tuple[int, int], where: str, what: str, hint: str
-    ) -> None:
-        """Record a possible wrong result, which fails lint only for a strict environment."""
-        self._append(self.warnings, OptionalAdvisory(self.file, *position, where, what, hint, code))
 
     def suggest(self, position: tuple[int, int], where: str, what: str, hint: str) -> None:
         """Record a warning that never fails lint or a deployment."""

@@ -1,4 +1,4 @@
-"""The codes of the warnings about a possible wrong result, which a strict environment refuses.
+"""The codes that `accept_warnings` can list.
 
 Process files name the codes, so a removed one needs an entry in `removed_settings.py`.
 """
@@ -7,26 +7,26 @@ from enum import StrEnum, auto
 
 
 class WarningCode(StrEnum):
-    """A kind of wrong result. `docs/reference/strict-environments.md` explains each one."""
+    """A possible wrong result. `docs/reference/strict-environments.md` explains each one."""
 
-    # Repeated effects
-    FORGOTTEN_KEYS = auto()
-    MISSING_ONCE_PER = auto()
-    REVERSED_REQUEST = auto()
-
-    # Lost or replaced data
+    # Every environment refuses these as a `Question`.
     BLOCKING_RECORD = auto()
     EARLY_BOOKMARK = auto()
+    FORGOTTEN_KEYS = auto()
+    MISSING_ONCE_PER = auto()
     MISSING_SOURCE_VERSION = auto()
     OVERTAKEN_WRITE = auto()
     OVERWRITTEN_VARIABLE = auto()
+    REVERSED_REQUEST = auto()
     SHARED_EFFECT_KEY = auto()
     SHARED_ONCE_PER = auto()
     SHARED_PREFIX = auto()
-    SHARED_TABLE = auto()
-    UNCHECKED_ROW_COUNT = auto()
-
-    # Wrong values
-    REPEATED_COLUMN = auto()
     STALE_RECORD = auto()
+
+    # Only a strict environment refuses this warning.
+    SHARED_TABLE = auto()
+
+    # A run reports these warnings.
+    REPEATED_COLUMN = auto()
+    UNCHECKED_ROW_COUNT = auto()
     UNMATCHED_KEYS = auto()

@@ -139,7 +139,7 @@ async def test_a_missing_row_is_known_only_if_its_table_has_lost_none(shop):
 
 
 async def test_the_baseline_of_a_long_list_is_carried(shop):
-    steps = "  - {id: each, type: split, path: rows}\n" + DIFF.replace("'\"one\"'", "id")
+    steps = "  - {id: each, type: split, path: rows}\n" + DIFF.replace("'(\"one\")'", "id")
     lists = [{"rows": [{"id": at, "n": at == n} for at in range(1_100)]} for n in (-1, 7, 7)]
     await run_orders(shop, steps, lists)
     result = await shop.replay(files=shop.edited("update", "old"))

@@ -14,7 +14,6 @@ SHARED = {
     "connections/inbox.yaml": "{connection: inbox, connector: file}",
     "environments/prod.yaml": """\
 environment: prod
-strict: true
 connections:
   db: {url: "sqlite:////srv/a.db"}
   bank: {base_url: "https://bank.example.com"}

@@ -107,5 +107,5 @@ def test_a_called_step_or_its_caller_answers_a_refusal(caller, part, count):
 
 def test_the_manual_lists_every_code():
     page = Path(__file__).parents[4] / "docs/reference/strict-environments.md"
-    rows = page.read_text().partition("## Warning codes")[2]
+    rows = page.read_text().partition("## Codes")[2]
     assert sorted(re.findall(r"^\| `(\w+)` \|", rows, re.MULTILINE)) == sorted(WarningCode)

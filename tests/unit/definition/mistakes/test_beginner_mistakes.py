@@ -7,7 +7,7 @@ import random
 import pytest
 
 from molecule.config import Limits
-from molecule.definition import package
+from molecule.definition import package, version_description
 from molecule.definition.authoring.lint import lint
 from molecule.rehearsal import suite
 from tests.unit.definition.mistakes import catalogue
@@ -123,6 +123,9 @@ def refusals(steps, head=MANUAL, *, strict=False):
     stored = package.build(files, "e", REGISTRY, is_stored=True)
     assert package.open_package(stored.versions[0].package, stored.environment_settings, REGISTRY)
     errors = package.build(files, "e", REGISTRY).findings
+    # A promotion of the stored version reports the same, and a strict environment refuses it.
+    described = version_description.coded_warnings(stored.versions[0].package, REGISTRY, Limits())
+    assert [one["finding"]["what"] for one in described["warnings"]] == [x.what for x in errors]
     assert set(errors) == set(lint(files, REGISTRY, Limits()).faults)
     return errors
 
