@@ -1,7 +1,7 @@
 """Find the strings, quoted names, comments, parameters and end of a SQL statement.
 
-The tokenizers of `sqlglot` know how each database quotes. Nothing is parsed, so a statement may use
-any syntax that its database has.
+The tokenizers of `sqlglot` know how each database quotes. Reading parses nothing, so a statement
+may use any syntax that its database has.
 """
 
 import re
@@ -174,6 +174,21 @@ class SqlText:
 def read(source: str, dialect: str) -> SqlText:
     """Tokenize SQL in a dialect that has its name in `sqlglot`, such as `postgres`."""
     return read_uncached(source, dialect)
+
+
+@lru_cache(maxsize=256)
+def selected_names(statement: str, dialect: str) -> tuple[str, ...]:
+    """Return the lower-case names in a query's select list, as far as its text shows them."""
+    from sqlglot import exp, parse_one
+    from sqlglot.errors import SqlglotError
+
+    try:
+        query = parse_one(statement, read=dialect)
+    except SqlglotError:  # The server may have syntax of its own, and reports real errors itself.
+        return ()
+    items = query.selects if isinstance(query, exp.Query) else ()
+    named = (one for one in items if isinstance(one, exp.Alias | exp.Column) and not one.is_star)
+    return tuple(one.alias_or_name.lower() for one in named)
 
 
 def read_uncached(source: str, dialect: str) -> SqlText:

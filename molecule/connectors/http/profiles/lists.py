@@ -39,6 +39,7 @@ from molecule.model.document import Document
 from molecule.model.effect import Effect
 from molecule.model.errors import InvalidConfig
 from molecule.model.naming.ids import DocumentId
+from molecule.support import sql_tokens
 
 _ALIKE: Final = (*PAGING_FIELDS, "method", "error_if", "retry_if")
 
@@ -124,7 +125,9 @@ class ProfileList(HttpPaginate, standard=True):
         if selected := selected_fields([*inputs["params"].items(), *query]):
             page["selected"] = selected
         if self._statement:
-            page["columns"] = list(sql_columns.selected(str(inputs[self._statement])))
+            page["columns"] = list(
+                sql_tokens.selected_names(str(inputs[self._statement]), "oracle")
+            )
         if self.cursor is not None:
             # Each filter has its own cursor.
             page["load"]["request_digest"] = _with_digest(page["load"]["request_digest"], query)
