@@ -189,7 +189,8 @@ class WriteOperation(CoreCapabilities, ABC):
             results = new.by_document(results or []) if self.returns_results else []
             if self.returns_results and claims is not None:
                 results = await stored_results.complete(client.dialect, connection, claims, results)
-            results = results or await self._returned_rows(client, write, call, alone=alone)
+            if self.returned_columns and not self.returns_results:
+                results = await self._returned_rows(client, write, call, alone=alone)
             receipt = await self._receipt(write, len(given.rows))
             if table_rules.refuses(self._table_rules, receipt):
                 # The engine divides a batch until it has found the document.

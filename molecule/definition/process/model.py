@@ -82,11 +82,11 @@ class Output:
     is_default: bool = field(default=False, compare=False)
     joins: bool = False
     """With `KEEP`: whether the columns that the step returns are added to the document."""
+    is_used: bool = field(init=False, compare=False, repr=False)
+    """Whether later steps may get data from the result."""
 
-    @property
-    def is_used(self) -> bool:
-        """Whether later steps may get data from the result."""
-        return self.joins or self.mode is not OutputMode.KEEP
+    def __post_init__(self) -> None:
+        object.__setattr__(self, "is_used", self.joins or self.mode is not OutputMode.KEEP)
 
 
 @dataclass(frozen=True, slots=True)

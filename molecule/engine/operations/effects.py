@@ -647,7 +647,7 @@ def _apply_values(
     if frame.node.capabilities.claims_keys and record_marks.is_wanted(run, frame.node):
         claim = frame.request if values and not values[0]["duplicate"] else None
         document = record_marks.with_claim(document, claim.body["key"] if claim else None)
-    if run.is_redrive and write_results.KEPT_PROPERTY in document.properties:
+    if write_results.KEPT_PROPERTY in document.properties:
         document = document.with_properties({}, without=(write_results.KEPT_PROPERTY,))
     outputs = step_outcomes.with_values(run, frame.sequence, document, values, types)
     if isinstance(outputs, Failure) and isinstance(frame.sequence.parent, Compensation):
@@ -972,7 +972,7 @@ def _prepare(run: Run, frame: Effects) -> None:
             wanted = repeated_changes.should_send(run, frame, document)
         request = wanted if isinstance(wanted, Failure) else _UNPREPARED if wanted else None
         frame.batch.append(item := Prepared(document, request))
-        if run.is_redrive and (result := write_results.kept(node, document)):
+        if run.facts.begins_at and (result := write_results.kept(node, document)):
             item.values, item.types = result
         if request is _UNPREPARED:
             chosen.append(document)

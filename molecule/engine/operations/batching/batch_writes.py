@@ -94,7 +94,7 @@ def batching_for(run: Run, sequence: Sequence, node: StepNode) -> Batching | Non
         return Batching(_FIRST_LOOKUP_ROWS)
     if (len(documents) == 1 and not has_batches) or not is_supported(run, node):
         return None
-    if run.is_redrive and any(write_results.kept(node, one) for one in documents.items):
+    if run.facts.begins_at and any(write_results.kept(node, one) for one in documents.items):
         return None
     # An intent names one document, so only the documents of a `Batch` can share it.
     return Batching() if node.effect is not Effect.ONCE or has_batches else None
