@@ -14,7 +14,7 @@ from molecule.definition.analysis.extents import Coverage
 from molecule.definition.analysis.lineage import Lineage
 from molecule.definition.analysis.origins import PROPERTIES
 from molecule.definition.analysis.replacements import Replacement
-from molecule.definition.process.model import ProcessDefinition, StepNode
+from molecule.definition.process.model import OnError, ProcessDefinition, StepNode
 from molecule.definition.process.state_usage import expressions_in
 from molecule.definition.syntax.findings import Findings
 from molecule.model.effect import WriteKind
@@ -75,8 +75,9 @@ def position_of(definition: ProcessDefinition, step: StepNode) -> tuple[int, int
 
 def _check_failed_reads(definition: ProcessDefinition, findings: Findings) -> None:
     for handler in definition.all_steps():
-        if handler.has_default_on_error and not failed_reads.catches(handler):
-            continue  # Such a run fails, and replaces nothing.
+        is_silent = handler.on_error in (OnError.CONTINUE, OnError.DROP)
+        if not (is_silent or failed_reads.catches(handler)):
+            continue  # The setting may be meant for bad rows, and a failed read stops the write.
         for one in failed_reads.losses(definition.steps, handler):
             if not one.write.capabilities.compares_baseline:  # It keeps the keys of such a read.
                 findings.add(

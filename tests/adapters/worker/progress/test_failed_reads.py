@@ -98,6 +98,7 @@ async def test_the_author_can_rely_on_a_fallback(shop):
 
 async def test_a_file_keeps_its_content_unless_the_author_accepts_the_loss(shop):
     steps = FILES, read("on_error: dead_letter"), COMBINE
-    await is_refused_and_fails_if_stored(shop, *steps, WRITE)
+    await shop.run(*steps, WRITE, state="FAILED")
+    assert (shop.folder / "all.csv").read_text() == "old"
     await shop.run(*steps, WRITE.replace("}", ", if_incomplete: replace}"))
     assert (shop.folder / "all.csv").read_text().split() == ["id,n", "1,5", "2,5"]
