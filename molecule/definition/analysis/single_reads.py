@@ -7,7 +7,7 @@ from typing import Final
 from molecule.component.data_flow import Records
 from molecule.component.purposes import Store
 from molecule.definition.analysis import origins, step_roles
-from molecule.definition.process.model import OutputMode, StepNode, TriggerNode
+from molecule.definition.process.model import OnError, OutputMode, StepNode, TriggerNode
 from molecule.definition.process.state_usage import expressions_in
 from molecule.model.effect import Effect
 
@@ -78,6 +78,8 @@ def _varying_variables(trigger: TriggerNode, steps: Sequence[StepNode], read: St
             step.capabilities.writes_store is Store.PROPERTIES or step.output.is_property
         ):
             names.add("properties")
+        if has_many and step.on_error is OnError.CONTINUE:
+            names.add("properties")  # Only the documents that have failed get `error`.
         may_split = step_roles.may_split(step) and step.data_flow.records is not Records.KEEPS
         has_many = has_many or may_split
     return names
