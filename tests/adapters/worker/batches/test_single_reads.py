@@ -14,7 +14,8 @@ QUERY = "{id: late, type: sql.query, connection: db, statement: SELECT id FROM t
 READ = QUERY % ""
 WRITE = (
     "{id: all, type: combine}, "
-    "{id: write, type: file.write, connection: files, path: late.csv, format: csv}"
+    "{id: write, type: file.write, connection: files, path: late.csv, format: csv, "
+    "if_incomplete: replace}"
 )
 
 
