@@ -7,7 +7,7 @@ file, so that a deployment refuses it until the owner deletes the line.
 
 import json
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import Any, Final, NamedTuple
@@ -360,6 +360,7 @@ def _keep_absent_parents(editor: _Editor, root: YamlNode) -> None:
     """State the choice of a replacement that accepted `skipped_replacement`."""
     parts = [Part("", "", (), root, root), *_steps(root.items.get("steps"), ("steps",), root, "")]
     accepting = [one.path for one in parts if "skipped_replacement" in _accepted(one)]
+    sources: Iterable[str]
     for part in parts:
         if part.type == "sql.replace":
             # If one expression returns no rows for its document, `keep` would not clear them.

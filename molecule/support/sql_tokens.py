@@ -79,7 +79,7 @@ class SqlText:
 
     def replaced(self, replacement: Callable[[Token], str]) -> str:
         """Return the source with other text for each string, quoted name and comment."""
-        parts, start = [], 0
+        parts, start = list[str](), 0
         for token in self.quoted:
             parts += self.source[start : token.start], replacement(token)
             start = token.end

@@ -78,7 +78,7 @@ def _varying_variables(trigger: TriggerNode, steps: Sequence[StepNode], read: St
             step.capabilities.writes_store is Store.PROPERTIES or step.output.is_property
         ):
             names.add("properties")
-        if has_many and step.on_error is OnError.CONTINUE:
+        if has_many and (step.on_error is OnError.CONTINUE or step.config.catches):
             names.add("properties")  # Only the documents that have failed get `error`.
         may_split = step_roles.may_split(step) and step.data_flow.records is not Records.KEEPS
         has_many = has_many or may_split

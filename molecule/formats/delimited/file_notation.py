@@ -235,11 +235,11 @@ class FileNotation:
                         f"{_lacking(orders)}; set {setting} to {date_pattern(cell.text, 'DM')} or "
                         f"{date_pattern(cell.text, 'MD')}"
                     )
-            if cell := evidence.short_years.get(name):
-                pattern = date_pattern(cell.text, next(iter(date_readings(cell.text).by_order)))
+            if short := evidence.short_years.get(name):
+                pattern = date_pattern(short.text, next(iter(date_readings(short.text).by_order)))
                 yield (
-                    f"line {cell.line}: the year of {cell} has no century; set {setting}, such as "
-                    f"{pattern}, and layout.first_year, such as 1950 for the years 1950 to 2049"
+                    f"line {short.line}: the year of {short} has no century; set {setting}, such "
+                    f"as {pattern}, and layout.first_year, such as 1950 for the years 1950 to 2049"
                 )
 
     def _untyped_problem(self, evidence: Evidence) -> str:

@@ -89,9 +89,9 @@ class Evidence:
             if readings := number_readings(number, self._thousands):
                 self.currencies[name].add(currency)
             if len(readings) == 1:
-                note(self.marks[name], *readings, shape)
+                note(self.marks[name], next(iter(readings)), shape)
             elif len(set(readings.values())) > 1:
-                mark, other = ".," if "." in shape else ",."
+                mark, other = (".", ",") if "." in shape else (",", ".")
                 note(self.open_numbers[name], mark, shape)
                 if self._kinds[name] == "integer" and not readings[mark].endswith(".000"):
                     note(self.marks[name], other, shape)

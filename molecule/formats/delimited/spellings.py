@@ -117,7 +117,7 @@ def date_pattern(text: str, order: str) -> str:
     if match is None:
         return ""
     parts = match.groupdict("")
-    day, month = order if "mark" in parts else "DM"
+    day, month = tuple(order if "mark" in parts else "DM")
     tokens = {
         "day": day, "month": month, "name": "MMM", "year": "Y" * len(parts["year"]),
         "hour": "h" if parts["half"] else "H", "minute": "mm", "second": "ss", "fraction": ".SSS",

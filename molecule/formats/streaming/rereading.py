@@ -66,8 +66,8 @@ class InputRereader:
                 self.close()
                 yield from self._source
                 return
-            elif (chunk := next(self._source, None)) is not None:
-                self._copy.append(chunk)
+            elif (new := next(self._source, None)) is not None:
+                self._copy.append(chunk := new)
             else:
                 return
             offset += len(chunk)

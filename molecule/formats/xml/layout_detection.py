@@ -43,7 +43,7 @@ def _record(root: Any, names: XmlNames) -> str:
 
 
 def _clashing_namespaces(root: Any) -> dict[str, str]:
-    element, names, namespaces = import_etree().Element, XmlNames(), {}
+    element, names, namespaces = import_etree().Element, XmlNames(), dict[str, str]()
     for parent in root.iter(element):
         for tags in (set(parent.attrib), {child.tag for child in parent.iterchildren(element)}):
             counts = Counter(map(names.field_name, tags))

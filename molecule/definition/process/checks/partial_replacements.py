@@ -54,7 +54,7 @@ def check(definition: ProcessDefinition, findings: Findings) -> dict[str, str]:
         risks = _after_asking(trigger.component, definition, risks, lineage)
     # An error ends the attempt to batch, and no author has chosen such batches.
     is_automatic = trigger.batches_messages and trigger.config.text("per") == "auto"
-    refused = {}
+    refused: dict[str, str] = {}
     for one, rows in risks:
         if not takes_incomplete_list(one.remover.config) or (
             is_automatic and rows.cause is trigger
