@@ -29,7 +29,7 @@ class Former(NamedTuple):
     at_ms: int
     is_undo: bool = False
     replaces: Any = None
-    """For the create of an undo, the ID of the deleted record."""
+    """For a create that restores a deleted record, the ID of that record."""
     reverses: str = ""
 
 

@@ -12,7 +12,7 @@ from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.model.sync.answers import Answer
 from molecule.model.sync.commands import Action
-from molecule.model.sync.history import Selection
+from molecule.model.sync.history import KEEP, Selection
 from molecule.model.sync.links import SIDE_NAMES, SOURCE, State, WriteKind
 from molecule.model.sync.reports import Report
 from molecule.model.sync.writes import SyncedWrite
@@ -63,7 +63,7 @@ class ActionRunner:
             raise
         records, lines = [], []
         for name in self._rules:
-            stored, written = await self._host.store.counts(name), self._written[name]
+            stored, written = await self._host.store.counts(name), await self._all_written(name)
             counts = {state.value: count for state, count in stored.items()}
             record: dict[str, Any] = {"record": name, "counts": counts, "written": dict(written)}
             parts = [f"{written.total():,} written", *(f"{n:,} {k}" for k, n in counts.items())]
@@ -88,6 +88,14 @@ class ActionRunner:
         elif unfinished:
             lines.append(f"warning: {unfinished}")
         return Reply(({"action": command["action"], "records": records},), "; ".join(lines))
+
+    async def _all_written(self, record: str) -> Counter[str]:
+        """Count the execution's writes. Only the history has those of an earlier attempt."""
+        host, stored = self._host, Counter[str]()
+        if host.is_repeat and host.execution:
+            async for _, entry in host.store.history(record, Selection(host.execution)):
+                stored[str(entry.kind)] += entry.kind != KEEP
+        return self._written[record] | stored
 
     async def _unfinished_writes(self, action: Action) -> tuple[str, bool]:
         # An event or an answer concerns a few records, and does not account for the others.

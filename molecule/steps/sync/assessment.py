@@ -8,7 +8,6 @@ from molecule.component.sync.sides import SyncRecord, SyncWrite
 from molecule.component.sync.values import all_stored
 from molecule.model.errors import StepError
 from molecule.model.sync.links import (
-    SIDE_NAMES,
     SIDES,
     TARGET,
     Intent,
@@ -35,7 +34,6 @@ from molecule.steps.sync.contradictions.blocked_fields import decide_unblocked
 from molecule.steps.sync.contradictions.listed_records import UnaddressableError
 from molecule.steps.sync.contradictions.nested_objects import (
     erased_members,
-    lost_members,
     parent_of,
     replaced_objects,
 )
@@ -165,7 +163,7 @@ class Assessor:
             fields = {k: value for k, value in intent.before.items() if k in self._rules.by_name}
             link.agreed[intent.side] = {**fields, **link.agreed[intent.side]}
         if shown is not None and intent.members and not attempt.is_written:
-            _resume_repair(pairing, attempt, intent, shown)
+            _resume_repair(attempt, intent, shown)
         link.intent = None
 
     def _read_back(self, attempt: Attempt, intent: Intent, shown: Values) -> None:
@@ -230,15 +228,9 @@ class Assessor:
             attempt.is_dropped = True
 
 
-def _resume_repair(pairing: Pairing, attempt: Attempt, intent: Intent, shown: Values) -> None:
+def _resume_repair(attempt: Attempt, intent: Intent, shown: Values) -> None:
     """Restore only the erased members, because users have had time to edit the other fields."""
     record = attempt.records[intent.side]
-    if record and (lost := lost_members(intent, shown, record.values)):
-        pairing.evidence.warnings.append(
-            f"warning: an interrupted write of {pairing.rules.name} {record.id} at the "
-            f"{SIDE_NAMES[intent.side]} has erased `{'`, `'.join(lost[:5])}`, which was too large "
-            "to keep; restore it from a backup, and set `update: {send: record}`"
-        )
     if record and (members := erased_members(intent, shown, record.values)):
         write = SyncWrite(WriteKind.UPDATE, members, record)
         attempt.sent_write = side_effects.SentWrite(write, shown)

@@ -14,6 +14,7 @@ from molecule.component.sync.sides import (
 from molecule.component.sync.values import all_stored, is_empty
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
+from molecule.model.sync.history import Former
 from molecule.model.sync.links import (
     SIDE_NAMES,
     SIDES,
@@ -38,11 +39,14 @@ from molecule.steps.sync.contradictions.nested_objects import (
     erased_members,
     members_at_risk,
     unsent_members,
+    with_large_members,
 )
 from molecule.steps.sync.contradictions.reused_ids import retire_reused
 from molecule.steps.sync.contradictions.side_effects import SentWrite
+from molecule.steps.sync.contradictions.unsent_children import unread_message
 from molecule.steps.sync.decision import Decision
 from molecule.steps.sync.history import kept_children, recording
+from molecule.steps.sync.history.former_copies import FormerCopies, FormerValues
 from molecule.steps.sync.history.whole_records import complete_deletions
 from molecule.steps.sync.pairing import Attempt, Pairing, batches, is_outage
 from molecule.support.paged_link_store import LinkTooLarge
@@ -54,6 +58,7 @@ _LISTED_MAX: Final = 1_000
 _RETRY_MS_MAX: Final = 5 * 60_000
 _IGNORED_RETRY_MS_MAX: Final = 24 * 3_600_000
 _IMMEDIATE_RETRIES: Final = 3
+_TRANSIENT: Final = (ErrorClass.TRANSIENT_DEFINITE, ErrorClass.TRANSIENT_UNKNOWN)
 HELD: Final = {WriteKind.UPDATE: State.HELD_UPDATE, WriteKind.DELETE: State.HELD_DELETE}
 
 
@@ -77,6 +82,7 @@ class Reconciler:
         self._assessor = Assessor(pairing, status=status)
         self.searches = self._assessor.matcher.searches
         self._replaced = set(status.replaced)
+        self._former_copies = FormerCopies(pairing)
         self.allowance = dict.fromkeys(HELD, 0)
         """The number of further records that may be overwritten or deleted. Others are held."""
         self.saves_spent = False
@@ -156,6 +162,7 @@ class Reconciler:
             try:
                 await self._assessor.assess(attempts)
                 from_list = await self._read_before_writing(from_list)
+                await self._former_copies.prepare(attempts)
             except StepError:
                 if remaining < _WRITES_MAX:
                     await recovery.finish_deletions(self._pairing, attempts)
@@ -176,8 +183,8 @@ class Reconciler:
             ]
             if self.saves_spent and self._status.spent != spent:
                 await self._pairing.store.save_status(self._rules.name, self._status)
-            await complete_deletions(self._pairing, writes)
-            children = await kept_children.keep(self._pairing, writes)
+            children = await self._keep_or_hold(writes)
+            writes = [one for one in writes if one[0].link.intent]
             writes = await self._commit_intents(attempts, writes)
             attempts = [one for one, _ in writes]
             from_list = [one for one in from_list if one[0].is_open]
@@ -190,6 +197,39 @@ class Reconciler:
             # A crash before the read-back must not lose the IDs of the created records.
             await self._commit([one for one in attempts if _has_only_id(one)])
             await kept_children.warn_if_gone(self._pairing, children)
+
+    async def _keep_or_hold(
+        self, writes: Sequence[tuple[Attempt, SyncWrite]]
+    ) -> kept_children.Kept:
+        """Keep what writes may destroy, and take the intent from each for which that fails."""
+        for attempt, error in await complete_deletions(self._pairing, writes):
+            self._hold(attempt, error)
+        children, obstacles = await kept_children.keep(self._pairing, writes)
+        for attempt, error in obstacles:
+            if error.error_class in _TRANSIENT:
+                self._hold(attempt, error)
+            elif intent := attempt.link.intent:
+                attempt.link.intent, message = None, unread_message(intent.side, error)
+                attempt.decision = Decision(attempt.link.agreed, (), State.CONFLICT, message)
+                self._conclude(attempt, attempt.decision)
+        return children
+
+    def _hold(self, attempt: Attempt, cause: StepError) -> None:
+        if (intent := attempt.link.intent) is None:
+            return
+        message = (
+            f"The write to the {SIDE_NAMES[intent.side]} waits, because the values that it would "
+            f"destroy cannot be read for the history: {cause.message.rstrip('.')}. If they are "
+            "large, raise the step's `timeout`."
+        )
+        self._refuse_unsent(attempt, message)
+        error = StepError(message, error_class=ErrorClass.DATA, error_code=cause.error_code)
+        self._report(WriteEvent(self._rules.name, attempt, intent, error))
+
+    def _refuse_unsent(self, attempt: Attempt, message: str) -> None:
+        attempt.link.intent, attempt.refusals[attempt.link.origin] = None, message
+        attempt.decision = Decision(attempt.link.agreed, (), State.REFUSED)
+        self._conclude(attempt, attempt.decision)
 
     def _refuse_if_unchanged(self, attempt: Attempt) -> None:
         """Take the last `Stale` result for a refusal if no edit explains it.
@@ -257,12 +297,17 @@ class Reconciler:
                 decision.state, decision.fields = held, tuple(intent.expected)
                 decision.message = "This change is one of many, which need approval."
             else:
+                former = self._former_copies.values_for(link, intent)
                 try:
-                    write = self._request(attempt, intent)
+                    write = with_large_members(self._request(attempt, intent, former))
                 except StepError as error:
                     attempt.refusals[intent.side] = error.message
                     continue
                 link.intent = recording.with_former(self._pairing, attempt, intent, write)
+                if former.replaces is not None:
+                    execution, now_ms = self._pairing.execution, self._pairing.now_ms()
+                    restored = Former({}, {}, execution, now_ms, replaces=former.replaces)
+                    link.intent = link.intent._replace(former=restored)
                 if kept := intent.members or members_at_risk(write):
                     link.intent = link.intent._replace(members=kept)
                 link.state, attempt.decision = State.WRITING, None
@@ -301,7 +346,7 @@ class Reconciler:
         link.approved, link.cycle = kind, status.cycle
         return None
 
-    def _request(self, attempt: Attempt, intent: Intent) -> SyncWrite:
+    def _request(self, attempt: Attempt, intent: Intent, former: FormerValues) -> SyncWrite:
         rules, side = self._rules, intent.side
         current, origin = attempt.records[side], attempt.records[1 - side]
         if intent.kind is WriteKind.MARK:
@@ -310,8 +355,9 @@ class Reconciler:
         is_create = intent.kind is WriteKind.CREATE
         if is_create and origin is not None and (further := rules.on_create[side]):
             values.update(further(origin.values))
+        values |= former.record
         if rules.children:
-            values |= written_lists(rules, intent, attempt.records, attempt.shown)
+            values |= written_lists(rules, intent, attempt.records, attempt.shown, former.lines)
         for name, value in without_lines(rules, intent).expected.items():
             field = rules.by_name[name]
             sent = field.back(origin.values) if side == SOURCE and field.back and origin else value
@@ -367,6 +413,14 @@ class Reconciler:
             if result.error:
                 attempt.stale_write = intent, attempt.records[side], result.error
             link.intent, attempt.is_read = None, [False, False]
+            return
+        if (
+            isinstance(result, StepError)
+            and result.error_class not in _TRANSIENT
+            and not is_outage(result)
+            and self._former_copies.sends_less(link, intent, result)
+        ):
+            link.intent = None
             return
         if not isinstance(result, StepError):
             link.intent, attempt.is_read[side] = intent._replace(is_confirmed=True), False
@@ -483,9 +537,7 @@ class Reconciler:
                 large = next((one for one, _ in writes if one.link.ids == error.ids), None)
                 if large is None:
                     raise
-                large.link.intent, large.refusals[large.link.origin] = None, error.message
-                large.decision = Decision(large.link.agreed, (), State.REFUSED)
-                self._conclude(large, large.decision)
+                self._refuse_unsent(large, error.message)
                 writes = [one for one in writes if one[0] is not large]
             else:
                 return writes

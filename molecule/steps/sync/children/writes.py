@@ -1,6 +1,6 @@
 """Turn the lines of an intent into the values that a side receives. This does no I/O."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from molecule.component.sync.children import ChildRule, Line
@@ -17,8 +17,12 @@ def written_lists(
     intent: Intent,
     records: Sequence[SyncRecord | None],
     shown: Sequence[Values | None],
+    former: Mapping[tuple[str, str], Values],
 ) -> dict[str, Any]:
-    """Return each changed list: whole if it is nested, or else as the writes of its lines."""
+    """Return each changed list: whole if it is nested, or else as the writes of its lines.
+
+    `former` has the further values of new lines, by list and label.
+    """
     values: dict[str, Any] = {}
     for child in rules.children:
         own, current = child.lists[intent.side], records[intent.side]
@@ -29,7 +33,7 @@ def written_lists(
                 values[own.name] = []
             continue
         lines = [_by_label(child, side, records[side], shown[side]) for side in SIDES]
-        writes = list(_line_writes(child, intent.side, expected, lines))
+        writes = list(_line_writes(child, intent.side, expected, lines, former))
         values[own.name] = list_value(own, (current and own.items(current.values)) or [], writes)
     return values
 
@@ -53,6 +57,7 @@ def _line_writes(
     side: int,
     expected: dict[str, dict[str, Any]],
     lines: Sequence[dict[str, Line]],
+    former: Mapping[tuple[str, str], Values],
 ) -> Iterator[tuple[int, LineWrite]]:
     """Yield each write, with the position of the line that it changes."""
     for label, fields in expected.items():
@@ -61,7 +66,7 @@ def _line_writes(
             if current:
                 yield current.position, LineWrite(WriteKind.DELETE, {}, as_line(current.item))
             continue
-        values = {}
+        values = {} if current else dict(former.get((child.name, label), {}))
         for one in (child.by_name[name] for name in fields if name != OWN):
             back = one.back if side == SOURCE else None
             value = back(as_line(origin.item)) if back and origin else fields[one.name]

@@ -24,13 +24,15 @@ _Key = tuple[str, str]
 
 
 class Dependent(NamedTuple):
-    """A record with values that only its side has."""
+    """A record that the deletion of an ancestor may destroy."""
 
     record: str
     id: RecordId
     current: SyncRecord | StepError
     path: tuple[str, ...]
     """The record types from the deleted ancestor down to this record."""
+    is_unsent: bool
+    """Whether it has mapped values that the other side lacks."""
 
 
 def of_type(pairing: Pairing, name: str) -> Pairing:
@@ -39,13 +41,13 @@ def of_type(pairing: Pairing, name: str) -> Pairing:
 
 
 async def find_unsent(
-    pairing: Pairing, side: int, parent: RecordId, *, is_plan: bool, checks_copies: bool = False
+    pairing: Pairing, side: int, parent: RecordId, *, is_plan: bool, finds_all: bool = False
 ) -> AsyncIterator[Dependent]:
     """Yield each descendant of a record whose values would be lost with it. Raises `StepError`.
 
     A plan leaves out the descendants that its run would synchronize before the deletion. If a
-    record's parent is unknown, the error comes after all other descendants. `checks_copies` adds
-    the descendants whose values were sent, but which the other side no longer has.
+    record's parent is unknown, the error comes after all other descendants. `finds_all` adds the
+    descendants whose values were sent, and checks whether the other side still has those.
     """
     unread: StepError | None = None
     pending = [(pairing.rules.name, str(parent))]
@@ -63,14 +65,15 @@ async def find_unsent(
                 links = await own.links(side, some)
                 known = [link or Link.of(side, at) for at, link in zip(some, links, strict=True)]
                 results = await own.read(side, known)
-                uncopied = await _without_copy(own, side, links) if checks_copies else set()
+                uncopied = await _without_copy(own, side, links) if finds_all else set()
                 for at, link, result in zip(some, links, results, strict=True):
                     if result is None:
                         continue
                     is_unsent, is_owned = _judge(own, side, key, link, result)
                     is_unsent |= str(at) in uncopied
-                    if is_unsent and not (is_plan and _may_be_sent(own, side, link, result)):
-                        yield Dependent(name, at, result, path)
+                    is_unsent &= not (is_plan and _may_be_sent(own, side, link, result))
+                    if is_unsent or (finds_all and is_owned and own.keeps_history):
+                        yield Dependent(name, at, result, path, is_unsent)
                     if is_owned:
                         seen[name, str(at)] = path
                         pending.append((name, str(at)))

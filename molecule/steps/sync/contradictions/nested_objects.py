@@ -12,11 +12,11 @@ from typing import Any, Final
 
 from molecule.component.sync.sides import SyncWrite
 from molecule.component.sync.values import is_empty, resembles, same, stored
+from molecule.model.codec import lossless_json
 from molecule.model.sync.links import Intent, Values, WriteKind
 
-MEMBERS_LENGTH_MAX: Final = 64 * 1024
-"""Limits what each update adds to the replicated log."""
-_NAMES_MAX: Final = 100
+MEMBERS_BYTES_MAX: Final = 512 * 1024
+"""Half of the room that a link has for a write."""
 
 
 def replaced_objects(write: SyncWrite, after: Values) -> list[str]:
@@ -25,35 +25,29 @@ def replaced_objects(write: SyncWrite, after: Values) -> list[str]:
 
 
 def members_at_risk(write: SyncWrite) -> Values | None:
-    """Return the members that an update may erase. Those for which there is no room are None."""
-    members, room = {}, MEMBERS_LENGTH_MAX
-    held = _left_out(write) if write.kind is WriteKind.UPDATE else {}
-    for length, name in sorted((len(str(value)), name) for name, value in held.items()):
-        if (room := room - length - len(name)) >= 0:
-            members[name] = held[name]
-        elif len(members) < _NAMES_MAX or None not in members.values():
-            members[name] = None
-    return members or None
+    """Return the members that an update may erase."""
+    return (_left_out(write) if write.kind is WriteKind.UPDATE else {}) or None
+
+
+def with_large_members(write: SyncWrite) -> SyncWrite:
+    """Add the members for which an intent has no room to an update, so that it erases none."""
+    members, room, large = members_at_risk(write) or {}, MEMBERS_BYTES_MAX, {}
+    for size, name in sorted((len(lossless_json.dumps({k: v})), k) for k, v in members.items()):
+        if (room := room - size) < 0:
+            large[name] = members[name]
+    return write._replace(values={**large, **write.values}) if large else write
 
 
 def erased_members(intent: Intent, shown: Values, after: Values) -> dict[str, Any]:
     """Return the intent's members that its update has erased and that are still empty."""
-    return {k: v for k, v in _erased(intent, shown, after).items() if v is not None}
-
-
-def lost_members(intent: Intent, shown: Values, after: Values) -> list[str]:
-    """Return the erased members whose values the intent had no room for."""
-    return [k for k, v in _erased(intent, shown, after).items() if v is None]
-
-
-def _erased(intent: Intent, shown: Values, after: Values) -> dict[str, Any]:
     is_untouched = all(same(one, stored(shown.get(k))) for k, one in intent.before.items())
     # A repair repeats values that the record already has.
     if is_untouched and not all(resembles(v, shown.get(k)) for k, v in intent.expected.items()):
         return {}
     members = intent.members or {}
     paths = _replaced(members, after)
-    return {k: v for k, v in members.items() if parent_of(k) in paths and is_empty(_at(after, k))}
+    erased = (k for k in members if parent_of(k) in paths and is_empty(_at(after, k)))
+    return {name: members[name] for name in erased if members[name] is not None}
 
 
 def parent_of(member: str) -> str:

@@ -1,7 +1,6 @@
-"""Warn about each new copy of a record or line whose former copy was deleted.
+"""Warn about each new copy of a record or line that lacks the values of its deleted former copy.
 
-`returns` asks first if the deletion is recent. A later return, a new ID or a filtered side is
-routine in many syncs, so these only get a warning. Polls also search on behalf of events.
+`former_copies` restores those values where it can. Polls also search on behalf of events.
 """
 
 from collections.abc import Hashable, Iterator
@@ -12,12 +11,12 @@ from molecule.component.sync.line_lists import as_line
 from molecule.component.sync.rules import RecordRules
 from molecule.component.sync.values import match_key
 from molecule.model.errors import StepError
-from molecule.model.sync.history import KEEP, Entry, Selection
+from molecule.model.sync.history import KEEP, UNMAPPED, Entry, Selection
 from molecule.model.sync.links import SIDE_NAMES, SIDES, Status, Values, WriteKind
+from molecule.steps.sync.history.former_copies import ENTRIES_MAX, record_key
 from molecule.steps.sync.history.recording import IDENTITY_LENGTH
 from molecule.steps.sync.pairing import Pairing
 
-_ENTRIES_MAX: Final = 20_000
 _WARNINGS_MAX: Final = 5
 
 
@@ -49,11 +48,11 @@ async def _replacements(
         count += 1
         if entry.at_ms <= after_ms and not added:
             break
-        if count > _ENTRIES_MAX:
+        if count > ENTRIES_MAX:
             # New lines are routine, and a first run has no earlier deletions.
             if after_ms and any(one.kind == WriteKind.CREATE for one in added.values()):
                 pairing.evidence.warnings.append(
-                    f"warning: only the newest {_ENTRIES_MAX:,} writes of {rules.name} were "
+                    f"warning: only the newest {ENTRIES_MAX:,} writes of {rules.name} were "
                     "searched for deleted copies of its new records. If one has come back after "
                     "an earlier deletion, take its unmapped fields from the sync's history"
                 )
@@ -78,25 +77,24 @@ async def _replacements(
         found += [(one, entry) for one in replacing if not entry.is_undo]
         for key in gained:
             added.pop(key, None)  # Any earlier deletion concerns this copy, not the later one.
-            if entry.at_ms > after_ms and not entry.is_undo:
+            if entry.at_ms > after_ms and not entry.is_undo and entry.replaces is None:
                 added[key] = entry
     return found
 
 
 def _record(rules: RecordRules, entry: Entry, origin: int) -> Hashable:
-    """Identify a record by its match values, or with its ID if those alone do not suffice."""
-    own = match_key([entry.keys.get(k) for k in rules.match if not rules.by_name[k].ref])
-    is_whole = len(own) == len(rules.match) and any(own)
-    return own if is_whole else (own, origin, str(entry.ids[origin]))
+    return record_key(rules, entry.keys, origin, entry.ids[origin])
 
 
 def _lines(rules: RecordRules, entry: Entry, values: Values, other: Values) -> Iterator[Hashable]:
-    """Identify the lines that `other` lacks. One with only a key, such as a tag, comes and goes."""
+    """Identify the lines that `other` lacks, unless a new copy gets their unmapped values."""
     side = entry.side
+    # A line with only a key, such as a tag, comes and goes.
     for child in (one for one in rules.children if one.by_name.keys() - set(one.match)):
-        start = f"{child.lists[side].name}["
-        for name, line in values.items():
-            if name.startswith(start) and line is not None and other.get(name) is None:
+        start, is_stored = f"{child.lists[side].name}[", child.lists[side].is_stored
+        for name, line in values.items() if is_stored else ():
+            is_lacking = name.startswith(start) and line is not None and other.get(name) is None
+            if is_lacking and UNMAPPED + name not in values:
                 with suppress(StepError):
                     mapped = [one.read[side](as_line(line)) for one in child.by_name.values()]
                     yield side, str(entry.ids[side]), child.name, match_key(mapped)
@@ -111,7 +109,7 @@ def _message(record: str, new: Entry, removal: Entry) -> str:
             "fields, so take any others from the sync's history"
         )
     message = (
-        f"{subject} is a new copy with only the mapped fields, and replaces {removal.ids[side]}"
+        f"{subject} is a new copy that may lack unmapped values, and replaces {removal.ids[side]}"
     )
     if removal.side == side and removal.kind == WriteKind.DELETE:
         message += f", which {run} had deleted and whose other fields are in the sync's history"

@@ -4,18 +4,16 @@ A new copy would lack the deleted one's ID and unmapped values, which the histor
 """
 
 from collections.abc import Iterator, Sequence
-from contextlib import suppress
 from typing import Any, Final
 
 from molecule.component.sync.children import ChildRule
-from molecule.component.sync.line_lists import as_line
-from molecule.component.sync.values import all_stored, is_empty, match_key, resembles, same
-from molecule.model.errors import StepError
+from molecule.component.sync.values import all_stored, match_key
 from molecule.model.sync.history import KEEP, Entry, Selection
 from molecule.model.sync.links import SIDE_NAMES, Intent, Link, State, Values, WriteKind
 from molecule.model.sync.trails import Doubt, Trail
 from molecule.steps.sync.children.entries import OWN, RETURNED, entries, lines_of
 from molecule.steps.sync.contradictions.former_values import regression
+from molecule.steps.sync.history.former_copies import is_same_line
 from molecule.steps.sync.history.recording import IDENTITY_LENGTH
 from molecule.steps.sync.pairing import Attempt, Pairing
 
@@ -53,7 +51,7 @@ async def mark_lines(pairing: Pairing, attempt: Attempt) -> bool:
             continue
         writes = await _recent_writes(pairing, write.side, link.ids[holder])
         for child, label, line in added:
-            if any(_is_same_line(child, write.side, x, line) for x in _removed(child, writes)):
+            if any(is_same_line(child, write.side, x, line) for x in _removed(child, writes)):
                 marked = {**all_stored(lines_of(shown, child)[label]), OWN: RETURNED}
                 link.agreed[holder] = {**link.agreed[holder], **entries(child, label, marked)}
                 has_marked = True
@@ -118,17 +116,6 @@ def _removed(child: ChildRule, writes: Sequence[Entry]) -> Iterator[Any]:
         for name, line in entry.before.items():
             if name.startswith(start) and line is not None and entry.after.get(name) is None:
                 yield line
-
-
-def _is_same_line(child: ChildRule, side: int, item: Any, expected: Values) -> bool:
-    with suppress(StepError):
-        pairs = (
-            (sent, child.by_name[name].read[side](as_line(item)))
-            for name, sent in expected.items()
-            if name != OWN and not is_empty(sent)
-        )
-        return all(same(sent, former) or resembles(sent, former) for sent, former in pairs)
-    return False
 
 
 def _message(side: int, deletion: Entry | None) -> str:

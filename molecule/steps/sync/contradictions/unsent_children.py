@@ -25,8 +25,7 @@ _UNFINISHED: Final = (
 )
 CASCADED: Final = "removed this record when the sync deleted its parent"
 _QUESTION: Final = (
-    "is not synchronized yet, so a deletion could destroy it. Create the record again, or delete "
-    "it there too."
+    "so a deletion could destroy it. Create the record again, or delete it there too."
 )
 
 
@@ -42,7 +41,7 @@ class HoldForecast:
     ) -> None:
         """Take note of a record's planned deletion, or of the parents that it keeps."""
         link = attempt.link
-        for write in () if _accepts_cascade(link) else decision.writes:
+        for write in () if accepts_cascade(link) else decision.writes:
             if write.kind is WriteKind.DELETE:
                 self._deletions[rules.name, write.side, str(link.ids[write.side])] = report
         for side, shown in enumerate(attempt.shown if decision.state in _UNFINISHED else ()):
@@ -66,7 +65,7 @@ async def hold_parents(pairing: Pairing, attempts: Sequence[Attempt], *, is_plan
     deletions = {
         (write.side, str(one.link.ids[write.side])): one
         for one in attempts
-        if one.decision is not None and not _accepts_cascade(one.link)
+        if one.decision is not None and not accepts_cascade(one.link)
         for write in one.decision.writes
         if write.kind is WriteKind.DELETE
     }
@@ -84,7 +83,7 @@ async def hold_parents(pairing: Pairing, attempts: Sequence[Attempt], *, is_plan
         except StepError as error:
             if is_outage(error):
                 raise
-            continue  # The deletion tries to keep the children, and warns if it cannot.
+            continue  # The deletion tries to keep the children, and waits if it cannot.
         if found:
             attempt.stop(State.CONFLICT, _message(side, f"{found.id} in `{found.record}`"))
 
@@ -120,7 +119,7 @@ async def _cascading_parents(pairing: Pairing, side: int) -> set[str]:
     return known[key]
 
 
-def _accepts_cascade(link: Link) -> bool:
+def accepts_cascade(link: Link) -> bool:
     """Return whether a user has answered this question. Other approvals name no child."""
     is_asked = link.attention is not None and link.attention.message.endswith(_QUESTION)
     return is_asked and link.approved is WriteKind.DELETE
@@ -145,5 +144,13 @@ def _parents_of_unsent(link: Link, names: Sequence[str]) -> list[tuple[int, Reco
 def _message(side: int, child: str) -> str:
     return (
         f"The record was deleted at the {SIDE_NAMES[1 - side]}, but {child} refers to it at the "
-        f"{SIDE_NAMES[side]} and {_QUESTION}"
+        f"{SIDE_NAMES[side]} and is not synchronized yet, {_QUESTION}"
+    )
+
+
+def unread_message(side: int, error: StepError) -> str:
+    """Ask about a deletion whose children the history cannot keep."""
+    return (
+        f"The record was deleted at the {SIDE_NAMES[1 - side]}, but a record that may refer to it "
+        f"at the {SIDE_NAMES[side]} cannot be read ({error.message.rstrip('.')}), {_QUESTION}"
     )

@@ -198,7 +198,7 @@ def _created(pairing: Pairing, link: Link, intent: Intent) -> Entry:
         keys,
         {},
         values,
-        former is not None,
+        former is not None and former.is_undo,
         True,
         former and former.replaces,
     )

@@ -110,11 +110,14 @@ class Recreator:
                 replaced[side, str(write.entry.ids[side])] = new_id
 
     async def recreate_child(self, kept: Entry) -> None:
-        """Create a child that went with its parent. It had no link, and gets none."""
+        """Create a child that went with its parent, and give it its former link, if any."""
         writer, side, rules = self._writer, self._side, self._rules
         if await writer.replacements.after(rules.name, kept) is not None:
             writer.report.unchanged += 1
             return
+        (link,) = await self._pairing.links(side, [kept.ids[side]])
+        if link and link.last_seen(side) is None and not _has_gone_with_parent(link, side):
+            return  # The sync has seen a user delete it.
         values = await self._former_record([kept])
         if problem := await self._obstacle(kept, values):
             writer.report.add("leave", kept, problem, former=kept.before)
@@ -131,8 +134,12 @@ class Recreator:
         """Return the reason why an undo cannot create a kept child, if there is one."""
         side, rules = self._side, self._rules
         gone = f"The record is gone since the sync deleted its parent at the {SIDE_NAMES[side]}"
-        if kept.ids[1 - side] is not None or not rules.may_create(side):
+        if not rules.may_create(side):
             return f"{gone}, and had values that only the history has. Enter them there again."
+        if (other_id := kept.ids[1 - side]) is not None:
+            (link,) = await self._pairing.links(1 - side, [other_id])
+            if link and (link.intent or link.ids[side] not in (None, kept.ids[side])):
+                return f"{gone}, and the sync has another copy. Check its values there."
         for one in () if self._writer.report.is_plan else rules.fields:
             if one.ref and isinstance(parent := values.get(one.written_as[side]), str | int):
                 (found,) = await self._pairing.evidence.sides[one.ref][side].get([parent])
@@ -164,12 +171,37 @@ class Recreator:
         )
         await add_entries(pairing, [created])
         (await self._writer.replacements.of(self._rules.name))[side, str(former_id)] = new_id
+        await self._relink(former_id, new_id)
         (record,) = await pairing.get(side, [new_id])
         if isinstance(record, SyncRecord):
             one.attempt.take(self._rules, side, record)
             await self._read_whole([one.attempt])
         else:
             one.problem = f"The record was created as {new_id}, but cannot be read. Check it there."
+
+    async def _relink(self, former_id: RecordId, new_id: RecordId) -> None:
+        """Move a child's link to its new record, whose unsent edits then count as edits again."""
+        pairing, rules, side = self._pairing, self._rules, self._side
+        (stored,), (taken,) = [await pairing.links(side, [one]) for one in (former_id, new_id)]
+        if stored is None or stored.intent or not stored.is_paired or taken not in (None, stored):
+            return
+        link, agreed = stored.copy(), dict(stored.agreed[side])
+        for one in (one for one in rules.fields if one.ref and one.name in agreed):
+            agreed[one.name] = await self._writer.replacements.current(
+                one.ref, side, agreed[one.name]
+            )
+        link.ids[side], link.agreed[side] = new_id, agreed
+        link.trail = link.trail and link.trail.for_new_copy()
+        if not link.is_ignored:
+            link.state, link.attention = State.CHANGED, None
+        if stored.is_ended or any(one.assigns_key(side) for one in rules.children):
+            link.agreed = [{}, {}]  # It has only checksums, or the IDs of the former lines.
+        # The mark keeps the next poll from deleting a record whose counterpart is gone.
+        link.is_marked = await pairing.read(1 - side, [link]) == [None]
+        attempt = Attempt(stored, link)
+        await self._writer.commit([attempt])
+        if link.is_marked:
+            await self._copy_back([attempt])
 
     async def _former_record(self, entries: list[Entry]) -> dict[str, Any]:
         """Return a record as it was before these writes, with its parents' current IDs."""
@@ -350,6 +382,11 @@ class Recreator:
             return self._rules.read(self._side, record)
         except StepError:
             return {}
+
+
+def _has_gone_with_parent(link: Link, side: int) -> bool:
+    trail = link.trail
+    return link.is_ended or bool(trail and trail.removed and trail.removed[0] == side)
 
 
 def _listed(names: Sequence[str]) -> str:

@@ -22,8 +22,8 @@ from molecule.steps.sync.pairing import Pairing, batches
 NewIds = dict[tuple[str, int, str], RecordId | None]
 """By record type, side and former ID, the new ID, or None if the record is still missing."""
 _CASCADE: Final = (
-    "An application has deleted records with their parent. Their new copies get only the mapped "
-    "fields, and the history lacks the others."
+    "An application has deleted records with their parent. If the history lacks one, its new copy "
+    "gets only the mapped fields."
 )
 
 

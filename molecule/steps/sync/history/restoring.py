@@ -8,7 +8,11 @@ from molecule.component.sync.values import is_empty
 from molecule.model.sync.history import UNDONE, Entry
 from molecule.model.sync.links import SIDE_NAMES, SIDES, Intent, Link, Values, WriteKind
 from molecule.model.sync.trails import Doubt
-from molecule.steps.sync.contradictions.nested_objects import members_at_risk, unsent_members
+from molecule.steps.sync.contradictions.nested_objects import (
+    members_at_risk,
+    unsent_members,
+    with_large_members,
+)
 from molecule.steps.sync.decision import has_changed
 from molecule.steps.sync.history import lines
 from molecule.steps.sync.history.own_values import own_values, written_field
@@ -126,7 +130,7 @@ class Restorer:
         )
         for name in lines.not_kept(values, entries):
             writer.report.warn(f"The history lacks `{name}` of some removed lines.")
-        write = SyncWrite(WriteKind.UPDATE, sent, record)
+        write = with_large_members(SyncWrite(WriteKind.UPDATE, sent, record))
         intent = Intent(side, write.kind, {}, {}, {}, former=former, members=members_at_risk(write))
         note, removed = "", {k: v for k, v in values.items() if current[k] is None}
         if (

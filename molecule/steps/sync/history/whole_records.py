@@ -3,24 +3,44 @@
 from collections.abc import Collection, Sequence
 from typing import Any, Final
 
-from molecule.component.sync.sides import SyncRecord, SyncWrite, WholeRecord
+from molecule.component.sync.sides import SyncRecord, SyncSide, SyncWrite, WholeRecord
 from molecule.component.sync.stored_children import line_writes
 from molecule.model.codec import lossless_json
+from molecule.model.errors import StepError
 from molecule.model.sync.history import NOT_KEPT, UNMAPPED
 from molecule.model.sync.links import SIDES, Values, WriteKind
-from molecule.steps.sync.pairing import Attempt, Pairing, batches
+from molecule.steps.sync.pairing import Attempt, Pairing, batches, is_outage
 
 _RECORD_BYTES_MAX: Final = 1024 * 1024
 """It is below the limit at which the link store would refuse the deletion."""
-_RECORDS_PER_READ: Final = 100
+RECORDS_PER_READ: Final = 100
+Obstacles = list[tuple[Attempt, StepError]]
+"""The attempts whose write would destroy values that the history cannot get, with the reason."""
 
 
-async def complete_deletions(pairing: Pairing, writes: Sequence[tuple[Attempt, SyncWrite]]) -> None:
+async def read_whole(
+    side: SyncSide, records: Sequence[SyncRecord]
+) -> list[WholeRecord | StepError]:
+    """Read records whole, or else each half of them, because long values can exceed a timeout."""
+    try:
+        return list(await side.whole(records)) if records else []
+    except StepError as error:
+        if is_outage(error):
+            raise
+        if not (half := len(records) // 2):
+            return [error]
+    return await read_whole(side, records[:half]) + await read_whole(side, records[half:])
+
+
+async def complete_deletions(
+    pairing: Pairing, writes: Sequence[tuple[Attempt, SyncWrite]]
+) -> Obstacles:
     """Put each whole record or stored line that writes will delete into their former values."""
+    obstacles: Obstacles = []
     for side in SIDES:
         own = pairing.sides[side]
         due = [
-            (attempt.link, intent, intent.former, write.current)
+            (attempt, intent, intent.former, write.current)
             for attempt, write in writes
             if (intent := attempt.link.intent)
             and intent.side == side
@@ -30,16 +50,20 @@ async def complete_deletions(pairing: Pairing, writes: Sequence[tuple[Attempt, S
         ]
         has_lines = any(one[1].kind is not WriteKind.DELETE for one in due)
         assigned = await own.assigned_fields() if has_lines else None
-        for some in batches(due, min(_RECORDS_PER_READ, pairing.batch_size)):
-            wholes = await own.whole([record for *_, record in some])
-            for (link, intent, former, record), whole in zip(some, wholes, strict=True):
+        for some in batches(due, min(RECORDS_PER_READ, pairing.batch_size)):
+            wholes = await read_whole(own, [record for *_, record in some])
+            for (attempt, intent, former, record), whole in zip(some, wholes, strict=True):
+                if isinstance(whole, StepError):
+                    obstacles.append((attempt, whole))
+                    continue
                 if not whole.unread and whole.values is record.values:
                     continue
                 values = kept_values(record, whole)
                 if intent.kind is not WriteKind.DELETE:
                     names = [one.name for one in own.fields.children]
                     values = _with_lines(former.values, names, record, values, assigned or ())
-                link.intent = intent._replace(former=former._replace(values=values))
+                attempt.link.intent = intent._replace(former=former._replace(values=values))
+    return obstacles
 
 
 def _removed_lines(pairing: Pairing, side: int, write: SyncWrite) -> bool:

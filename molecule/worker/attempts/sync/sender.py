@@ -37,7 +37,7 @@ from molecule.worker.steps.step_executor import StepExecutor
 _FIRST_CALL: Final = 1 << 30
 """Keeps the numbers of a sync's requests apart from those that the engine assigns."""
 _AFTER_INTERRUPTION: Final = (
-    "warning: an earlier attempt was interrupted, so the counts and traces may lack its last "
+    "warning: an earlier attempt was interrupted, so the traces may lack its last "
     "writes, and its warnings about copied changes are lost, so review its writes with "
     "`molecule sync history`"
 )

@@ -137,7 +137,7 @@ async def test_written_records_are_counted_and_traced(sync, monkeypatch, group):
         assert {one["outcome"] for one in items} == outcomes
 
 
-async def test_a_run_warns_that_a_crash_may_have_cost_counts(sync):
+async def test_a_run_counts_the_writes_before_a_crash_and_warns_about_its_traces(sync):
     async def die(_):
         if sync.names():
             sync.node.before_commit = None
@@ -147,7 +147,8 @@ async def test_a_run_warns_that_a_crash_may_have_cost_counts(sync):
     sync.node.before_commit = die
     for is_interrupted in (True, False):
         timeline = await sync.node.read("timeline", (await sync.run())["id"])
-        assert ("counts and traces may lack" in str(timeline)) == is_interrupted
+        assert ("the traces may lack" in str(timeline)) == is_interrupted
+        assert f"things: {2 * is_interrupted} written" in str(timeline)
     assert sync.names() == ["Ada", "Bob"]
 
 

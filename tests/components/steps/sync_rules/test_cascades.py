@@ -13,7 +13,7 @@ from molecule.steps.sync.history.undo import undo
 from tests.components.steps.sync_rules.orders import STORED, line, orders
 from tests.components.steps.sync_rules.people import DELETE, people
 from tests.components.steps.sync_rules.test_existence import Shop
-from tests.fakes.synced_tables import refusal
+from tests.fakes.synced_tables import lost_response, refusal
 
 ONE_WAY = {"is_two_way": False, "on_delete": (OnDelete("delete"), OnDelete())}
 
@@ -64,7 +64,7 @@ async def test_a_descendant_that_a_one_way_sync_never_copies_keeps_its_parent(re
     assert f"103 in `{record}` refers to it" in (await customer(shop)).attention.message
     await shop.sync.answer(1, Answer.DELETE, record="customers")
     assert shop.sizes(TARGET) == [1, 1, 1]
-    assert await kept(shop, record) == ["only here"]
+    assert "only here" in await kept(shop, record)
 
 
 @pytest.mark.parametrize("record", ["orders", "lines"])
@@ -108,7 +108,7 @@ async def test_a_child_is_found_in_a_list_of_summaries():
     assert (shop.sizes(TARGET), (await customer(shop)).state) == ([2, 3, 2], State.CONFLICT)
 
 
-async def test_children_that_cannot_be_listed_cause_a_warning():
+async def test_children_that_cannot_be_listed_keep_their_parent_until_a_user_decides():
     shop = await shop_without_customer()
     hooks = shop.tables["orders"][TARGET].hooks
 
@@ -119,8 +119,79 @@ async def test_children_that_cannot_be_listed_cause_a_warning():
     customers = shop.tables["customers"][TARGET]
     customers.hooks["get"] = lambda: hooks.update(list=refuse)
     customers.hooks["written"] = hooks.clear
-    assert "cannot be read, so the history lacks" in await warnings_of_poll(shop)
+    await shop.sync.poll()
+    assert (shop.sizes(TARGET), (await customer(shop)).state) == ([2, 2, 2], State.CONFLICT)
+    await shop.sync.answer(1, Answer.DELETE, record="customers")
+    assert "the history lacks" in shop.sync.pairings["customers"].evidence.warnings[0]
     assert shop.sizes(TARGET) == [1, 1, 1]
+
+
+@pytest.mark.parametrize("record", ["customers", "orders"])
+async def test_a_deletion_waits_alone_until_its_values_can_be_read(record):
+    shop = await shop_without_customer(**ONE_WAY)
+    shop.tables["customers"][SOURCE].remove(2)
+    table = shop.tables[record][TARGET]
+    whole = table.whole
+
+    async def too_slow(records):
+        if any(one.id == 101 for one in records):
+            raise lost_response()
+        return await whole(records)
+
+    table.whole = too_slow
+    await shop.sync.poll()
+    assert shop.tables["customers"][TARGET].column("code") == ["customers 1"]
+    assert "cannot be read for the history: timed out" in (await customer(shop)).attention.message
+    table.whole = whole
+    await shop.sync.poll()
+    assert shop.sizes(TARGET) == [0, 0, 0]
+
+
+@pytest.mark.parametrize("polls", [1, 3])
+@pytest.mark.parametrize("options", [{}, ONE_WAY])
+async def test_an_undo_restores_linked_children_whole(options, polls):
+    shop = await shop_without_customer(is_declared=False, **options)
+    customers, orders, lines = (one[TARGET] for one in shop.tables.values())
+    for table in (orders, lines):
+        table.edit(101, note="unmapped")
+    if not options:
+        customers.hooks["get"] = lambda: orders.edit(101, phone="late")
+    start_ms = shop.sync.now_ms + 1
+    await shop.sync.poll(polls)
+    assert shop.sizes(TARGET) == [1, 1, 1]
+    period = Selection(since_ms=start_ms, until_ms=shop.sync.now_ms)
+    for _ in range(2):
+        shop.sync.now_ms += 1
+        reports = await undo(list(shop.sync.pairings.values()), period, is_plan=False)
+        assert not any(one.counts.get("leave") for one in reports)
+    await shop.sync.poll(2)
+    assert shop.sizes(TARGET) == [2, 2, 2]
+    for table in (orders, lines):
+        assert (table.rows[103]["parent"], table.rows[103]["note"]) == (103, "unmapped")
+    assert await shop.sync.counts("lines") == {State.AGREED: 2}
+    assert shop.tables["orders"][SOURCE].rows[1].get("phone") == (None if options else "late")
+
+
+async def test_a_child_that_follows_its_returning_parent_gets_its_unmapped_values():
+    shop = Shop(**ONE_WAY)
+    await shop.sync.poll()
+    shop.tables["orders"][TARGET].edit(101, note="unmapped")
+    row = shop.tables["customers"][SOURCE].rows.pop(1)
+    await shop.sync.poll(3, after_ms=1_000_000)
+    shop.tables["customers"][SOURCE].rows[1] = row
+    await shop.sync.poll(2)
+    assert shop.tables["orders"][TARGET].column("note") == [None, "unmapped"]
+
+
+async def test_an_undo_does_not_restore_a_child_that_was_deleted_later():
+    shop = await shop_without_customer(is_declared=False, **ONE_WAY)
+    del shop.tables["customers"][TARGET].remove
+    await shop.sync.poll()
+    deletion = Selection(since_ms=shop.sync.now_ms, until_ms=shop.sync.now_ms)
+    shop.tables["lines"][SOURCE].remove(1)
+    await shop.sync.poll()
+    await undo(list(shop.sync.pairings.values()), deletion, is_plan=False)
+    assert shop.sizes(TARGET) == [2, 2, 1]
 
 
 @pytest.mark.parametrize("cascades", [False, True])
@@ -135,7 +206,7 @@ async def test_a_parent_is_deleted_as_in_0_7_if_no_cascade_is_known(cascades):
     assert customers.column("code") == ["customers 2"]
     assert ("only here" in table.column("code")) is not cascades
     assert "has deleted orders 103" in warnings if cascades else not warnings
-    assert await kept(shop) == ["only here"]
+    assert await kept(shop) == ["only here", "orders 1"]
     pairings = list(shop.sync.pairings.values())
     for _ in range(2):
         await undo(pairings, Selection(since_ms=start_ms), is_plan=False)
@@ -171,7 +242,7 @@ async def test_an_undo_leaves_a_deletion_whose_record_has_a_new_copy():
     deletion = Selection(since_ms=sync.now_ms, until_ms=sync.now_ms)
     await sync.poll(3, after_ms=10**8)
     source.rows[1] = row
-    source.edit(1, name="Ada")
+    target.add(code="A")
     await sync.poll()
     assert target.column("code") == ["A"]
     (report,) = await undo(list(sync.pairings.values()), deletion, is_plan=False)
@@ -179,7 +250,7 @@ async def test_an_undo_leaves_a_deletion_whose_record_has_a_new_copy():
 
 
 async def test_a_history_that_is_too_long_to_search_causes_a_warning(monkeypatch):
-    monkeypatch.setattr("molecule.steps.sync.contradictions.new_copies._ENTRIES_MAX", 2)
+    monkeypatch.setattr("molecule.steps.sync.contradictions.new_copies.ENTRIES_MAX", 2)
     shop = Shop()
     assert not await warnings_of_poll(shop)
     shop.tables["customers"][SOURCE].add(code="new")
@@ -238,7 +309,7 @@ async def test_the_loss_of_a_last_copy_causes_a_warning_without_a_history():
 
 
 @pytest.mark.parametrize("mishap", [None, "deleted", "reverted", "unreadable"])
-async def test_a_child_is_kept_unless_its_counterpart_still_has_its_values(mishap):
+async def test_a_child_is_kept_and_reported_unless_its_counterpart_still_has_its_values(mishap):
     shop = Shop(**ONE_WAY)
     table, customers = shop.tables["orders"][SOURCE], shop.tables["customers"]
     table.edit(1, phone="newer")
@@ -255,8 +326,8 @@ async def test_a_child_is_kept_unless_its_counterpart_still_has_its_values(misha
         "unreadable": lambda: table.hooks.update(get=refuse),
     }
     customers[TARGET].hooks["get"] = mishaps[mishap]
-    await warnings_of_poll(shop)
+    assert ("has deleted orders 101" in await warnings_of_poll(shop)) is bool(mishap)
     assert shop.sizes(TARGET) == [1, 1, 1]
     entries = shop.sync.store.history("orders", Selection())
     phones = [one.before["phone"] async for _, one in entries if one.kind == KEEP]
-    assert phones == (["newer"] if mishap else [])
+    assert phones == ["newer"]

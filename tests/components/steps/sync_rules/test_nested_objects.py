@@ -13,6 +13,7 @@ from molecule.model.errors import StepError
 from molecule.model.sync.link_layout import decode_link, encode_link
 from molecule.model.sync.links import SOURCE, State, WriteKind
 from molecule.steps.sync.contradictions.nested_objects import replaced_objects
+from molecule.support.paged_link_store import INTENT_BYTES_MAX
 from tests.fakes.synced_tables import Crash, Sync, Table, field, lost_response, outage
 
 ADDRESS = {"city": "Ulm", "street": "Main road", "zip": "1000", "geo": {"lat": 48}}
@@ -165,16 +166,14 @@ async def test_a_refused_repair_shows_the_erased_values():
     assert lost.items() >= {"address.zip": "1000", "address.geo": {"lat": 48}}.items()
 
 
-async def test_a_crash_that_loses_a_large_member_warns():
+@pytest.mark.parametrize("length", [70_000, 2_000_000])
+async def test_a_crash_loses_no_large_member(length):
     sync, source, target = await two_customers()
-    target.edit(101, address=ADDRESS | {"notes": "x" * 70_000})
+    address = ADDRESS | {"notes": "x" * length}
+    target.edit(101, address=address)
     source.edit(1, city="Bonn")
     fail(target, "written", Crash())
     await interrupted(sync)
-    warnings = []
-    for _ in range(3):
-        await sync.poll()
-        warnings += sync.pairings["people"].evidence.warnings
-    assert target.rows[101]["address"] == ADDRESS | {"city": "Bonn"}
-    (warning,) = (one for one in warnings if "too large" in one)
-    assert "people 101 at the target has erased `address.notes`" in warning
+    assert len(encode_link(await sync.link(1))) < INTENT_BYTES_MAX
+    await sync.poll(3)
+    assert target.rows[101]["address"] == address | {"city": "Bonn"}

@@ -6,7 +6,7 @@ from molecule.model.sync.answers import Answer
 from molecule.model.sync.links import State
 from tests.components.steps.sync_rules.orders import STORED, agreed_order, line, link_of
 from tests.components.steps.sync_rules.test_children_undo import start, undone
-from tests.fakes.synced_tables import MINUTE_MS
+from tests.fakes.synced_tables import MINUTE_MS, refusal
 
 DELETING = "direction: both; deletes: delete"
 
@@ -89,26 +89,59 @@ def warnings(sync):
     return sync.pairings["orders"].evidence.warnings
 
 
-@pytest.mark.parametrize("has_event", [False, True])
-@pytest.mark.parametrize("reason", ["late", "new ID", "filter"])
-async def test_a_new_copy_without_a_question_is_reported_once(reason, has_event):
+async def deleted_order(after_ms=120 * MINUTE_MS, *, can_hide=False):
     sync, source, target = await agreed_order(record=DELETING)
-    source.can_hide = reason == "filter"
+    source.can_hide = can_hide
+    target.edit(101, memo="only here", created="today")
+    target.change(B={"shelf": 7})
     start(sync, "wrong")
     row = source.rows.pop(1)
     await sync.poll()
-    await sync.poll(2, 120 * MINUTE_MS if reason == "late" else MINUTE_MS)
+    await sync.poll(2, after_ms)
+    start(sync, "later")
+    return sync, source, target, row
+
+
+@pytest.mark.parametrize("has_event", [False, True])
+@pytest.mark.parametrize("reason", ["late", "new ID", "filter"])
+async def test_a_new_copy_gets_the_unmapped_values_of_the_deleted_one(reason, has_event):
+    after_ms = 120 * MINUTE_MS if reason == "late" else MINUTE_MS
+    sync, source, target, row = await deleted_order(after_ms, can_hide=reason == "filter")
     source.rows[key := 2 if reason == "new ID" else 1] = row
-    source.edit(key)
+    source.edit(key, **({} if reason == "new ID" else {"status": None}))
     if has_event:
-        sync.now_ms += 1
         await sync.event(key, record="orders")
+    await sync.poll()
+    assert (target.column("memo"), warnings(sync)) == (["only here"], [])
+    assert target.column("status") == source.column("status")
+    assert target.shown("sku", "shelf") == [("A", None), ("B", 7)]
+    assert await sync.counts("orders") == {State.AGREED: 1}
+    source.remove(key)
+    await sync.poll()
+    assert not target.rows
+
+
+async def test_another_record_with_the_same_match_value_gets_no_former_values():
+    sync, source, target, _ = await deleted_order()
+    source.add(code="O1", status="another", lines=[])
     await sync.poll()
     (warning,) = warnings(sync)
     assert "orders 102 at the target is a new copy" in warning
     assert "replaces 101, which execution wrong had deleted" in warning
     await sync.poll()
-    assert (list(target.rows), warnings(sync)) == ([102], [])
+    assert (target.column("memo"), warnings(sync)) == ([None], [])
+
+
+@pytest.mark.parametrize(("named", "memo"), [("created", "only here"), ("", None)])
+async def test_a_refused_former_value_does_not_prevent_the_copy(named, memo):
+    sync, source, target, row = await deleted_order()
+    error, receive = refusal(), target.receive
+    error.facts = {"field": named}
+    target.receive = lambda write: error if "created" in write.values else receive(write)
+    source.rows[1] = row
+    await sync.poll()
+    assert (target.column("memo"), await sync.counts("orders")) == ([memo], {State.AGREED: 1})
+    assert "replaces 101" in warnings(sync)[0]
 
 
 async def test_a_record_from_the_trash_is_reported_if_its_original_may_be_in_one_too():
@@ -137,12 +170,15 @@ async def test_another_record_and_an_undo_are_not_reported():
 
 
 @pytest.mark.parametrize("place", ["lines", STORED])
-@pytest.mark.parametrize(("quantity", "count"), [(1, 1), (5, 0)])
-async def test_a_line_that_returns_late_is_reported(place, quantity, count):
+@pytest.mark.parametrize("quantity", [1, 5])
+async def test_a_line_that_returns_late_gets_its_values_or_is_reported(place, quantity):
     sync, source, target = await agreed_order(target=place)
+    target.change(B={"shelf": 7})
     source.change(without="B")
     await sync.poll(3, 120 * MINUTE_MS)
     source.change(line("B", quantity))
     await sync.poll()
+    is_restored, is_reported = (quantity == 1 and place == one for one in ("lines", STORED))
     assert target.shown() == [("A", 1), ("B", quantity)]
-    assert ["has received a line again" in one for one in warnings(sync)] == [True] * count
+    assert target.lines()[1].get("shelf") == (7 if is_restored else None)
+    assert ["has received a line again" in one for one in warnings(sync)] == [True] * is_reported

@@ -65,11 +65,12 @@ async def test_the_history_keeps_a_child_that_is_listed_but_cannot_be_addressed(
         del customers.remove
     add_unaddressable(shop.tables["orders"][TARGET])
     warnings = await warnings_of_poll(shop)
-    assert (customers.column("code"), await kept(shop)) == (["customers 2"], ["only/here"])
+    assert customers.column("code") == ["customers 2"]
+    assert await kept(shop) == ["only/here", "orders 1"]
     assert ("has deleted orders 103" in warnings) == cascades
 
 
-async def test_an_unaddressable_child_in_a_list_of_summaries_causes_a_warning():
+async def test_an_unaddressable_child_in_a_list_of_summaries_keeps_the_parent():
     shop = await shop_without_customer(is_declared=False, **ONE_WAY)
     table = shop.tables["orders"][TARGET]
     add_unaddressable(table)
@@ -81,9 +82,17 @@ async def test_an_unaddressable_child_in_a_list_of_summaries_causes_a_warning():
         return page._replace(records=[SyncRecord(one.id, {}) for one in page.records])
 
     table.list_page = summaries
-    warnings = await warnings_of_poll(shop)
+    await shop.sync.poll(2)
+    link = await shop.sync.link(1, record="customers")
+    assert (shop.sizes(TARGET), link.state) == ([2, 4, 2], State.CONFLICT)
+    assert "cannot be read (orders 103: it is listed" in link.attention.message
+    await shop.sync.answer(1, Answer.DELETE, record="customers")
+    warnings = "\n".join(shop.sync.pairings["customers"].evidence.warnings)
     assert "the history lacks any that went with it: orders 103: it is listed" in warnings
-    assert (await kept(shop), "has deleted orders 104" in warnings) == (["readable"], True)
+    assert (await kept(shop), "has deleted orders 104" in warnings) == (
+        ["readable", "orders 1"],
+        True,
+    )
 
 
 async def test_an_id_that_is_reused_before_the_read_back_of_a_create_is_a_question():

@@ -256,4 +256,4 @@ async def test_the_timeline_names_a_copy_that_replaces_a_deleted_one(orders):
     await job.agree()
     orders.erp.run("INSERT INTO orders VALUES (2, 'S-1')")
     await job.poll()
-    assert "is a new copy with only the mapped fields, and replaces 1" in job.load.warnings
+    assert "is a new copy that may lack unmapped values, and replaces 1" in job.load.warnings
