@@ -25,7 +25,12 @@ _STATE_COLUMNS: Final = (
     *("deployment", "versions"),
 )
 _LISTED_MAX: Final = 3
-_SOURCES: Final = {"set_at_site": "set at the site", "own": "own value", "unused": "not used"}
+_SOURCES: Final = {
+    "set_at_site": "set at the site",
+    "kept": "kept from before the hub's restore",
+    "own": "own value",
+    "unused": "not used",
+}
 
 
 @app.command
@@ -210,6 +215,8 @@ def _own_or_shared(own: str | None, shared: str | None) -> str:
 
 
 def _setting(row: Any, column: Any) -> str | None:
+    if column["key"] in row.get("unknown_cells", ()):
+        return f"{_UNKNOWN} while the site is held"
     if column["kind"] != "credential":
         own = row["cells"].get(column["key"])
         is_set = own is not None or column["shared"] is not None

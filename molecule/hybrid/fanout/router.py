@@ -203,6 +203,8 @@ class SiteRouter:
         warnings = held_changes.warnings(
             self._context, environment, resource.process, view, clusters
         )
+        changed = view.get("environment") or environment
+        warnings += await held_changes.unset_values(self._context, operation, changed, clusters)
         if warnings:
             reply.json = lossless_json.dumps(view | {"site_warnings": warnings})
         return reply

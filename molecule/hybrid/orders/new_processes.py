@@ -18,6 +18,7 @@ from molecule.model.hybrid.deployment import (
 from molecule.model.operations.connections import OVERRIDE_CONNECTION
 from molecule.model.operations.processes import PAUSE_PROCESS
 from molecule.model.operations.tables_queues_triggers import PAUSE_TRIGGER
+from molecule.node.moves import unknown_pauses
 
 
 class FirstOrder(NamedTuple):
@@ -34,24 +35,28 @@ def needed(
     actual: Mapping[str, Active],
 ) -> Iterator[FirstOrder]:
     """Yield the hub's pauses for the processes that a deployment adds or turns on at a site."""
+    lost = unknown_pauses.pauses(state, environment)
     for each in state.deployed_in(environment):
         process, wanted, present = each.process, desired.get(each.process), actual.get(each.process)
         if wanted is None or (present and (present.trigger_on or not wanted.trigger_on)):
             continue
-        if pause := each.pause:
+        if pause := each.pause or lost.get(("process", process)):
             # Nothing runs yet, so a pause does all that a freeze or a stop would.
             order = order_of(
                 environment, PAUSE_PROCESS, process, {"environment": environment}, pause
             )
             yield FirstOrder(process, order)
         version = state.versions[process, each.version]
-        trigger = state.controls.triggers.get((environment, process))
+        trigger = state.controls.triggers.get((environment, process)) or lost.get(
+            ("trigger", process)
+        )
         if trigger and (version.has_trigger or version.listener):
             name = f"{environment}/{process}"
             yield FirstOrder(process, order_of(environment, PAUSE_TRIGGER, name, {}, trigger))
         for gate in version.gates:
             connection = state.connections.get((environment, gate.connection))
-            if connection and (override := connection.overrides.get("pause")):
+            own = connection.overrides.get("pause") if connection else None
+            if override := own or lost.get(("connection", gate.connection)):
                 name = f"{environment}/{gate.connection}"
                 order = order_of(
                     environment, OVERRIDE_CONNECTION, name, {"lever": "pause"}, override

@@ -87,6 +87,9 @@ class RecoveryGuard:
             changes += held_processes.on_comparison(
                 records, f"{name}/{self._site}", inventory, sent
             )
+            if inventory is not None and earlier.hold is None:
+                own = targets[name].processes if name in targets else ()
+                changes += held_processes.on_new_hold(self._context.state(), name, inventory, own)
         if changes:
             await commit(self._context, *changes)
         held = sorted(name for name, each in ledgers.items() if each.hold)

@@ -1,15 +1,19 @@
-"""Name the held and the dropped sites that a hub's successful change does not reach."""
+"""Name the sites that a hub's successful change does not reach, or that lack a value for it."""
 
 from collections.abc import Mapping
 from typing import Any
 
+from molecule.hybrid.deployment.actions import attached_sites
 from molecule.hybrid.fanout.clusters import Clusters
 from molecule.hybrid.feature_interface import HybridContext
 from molecule.hybrid.moves import dropped_sites
 from molecule.model.hybrid.relay import READ_SITE
 from molecule.model.operations.declaration.base import ActionOperation, Audited, Operation
 from molecule.model.operations.declaration.coverage import Covered, HubOnly
-from molecule.node.moves import site_holds
+from molecule.model.operations.deployments import PROMOTE, ROLL_BACK
+from molecule.model.operations.promotions import APPROVE_PROMOTION
+from molecule.node.access import visibility
+from molecule.node.moves import missing_values, site_holds
 
 
 def rolls_out(operation: Operation) -> bool:
@@ -42,3 +46,17 @@ def warnings(
             f"its work with `molecule site forget SITE --environment {environment} --pause`"
         )
     return [each for each in found if each not in response.get("warnings", ())]
+
+
+async def unset_values(
+    context: HybridContext, operation: Operation, environment: str, clusters: Clusters | None
+) -> list[str]:
+    """Check the sites' values after a rollback or a promotion. An `apply` checks them itself."""
+    if clusters is None or operation not in (ROLL_BACK, PROMOTE, APPROVE_PROMOTION):
+        return []
+    sites = attached_sites(context.records, environment)
+    visible = [site for site in sites if clusters.permits(site, READ_SITE)]
+    with visibility.limited_to(clusters.actor, operation.permission):
+        return await missing_values.of_deployed(
+            context.state(), context.sources, environment, visible
+        )

@@ -2,6 +2,8 @@
 
 from collections.abc import Collection, Iterator
 
+from molecule.cluster.rules import trigger_starts
+from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.records.access import VALUE_BYTES_MAX
 from molecule.model.hybrid.recovery import Inventory
 from molecule.node.access.record_store import RecordStore
@@ -38,6 +40,31 @@ def on_comparison(
             return
     if stored is not None:
         yield HELD_SITES.delete(name)
+
+
+def on_new_hold(
+    state: ClusterState, environment: str, inventory: Inventory, sent: Collection[str]
+) -> Iterator[c.AccessChange]:
+    """Yield the changes that hold the hub's own triggers which have since moved to the site.
+
+    A hub that starts from a copy of its disk has no restore that would hold them.
+    """
+    for each in state.deployed_in(environment):
+        at_site = inventory.processes.get(each.process)
+        if (
+            at_site
+            and at_site.trigger_on
+            and each.process not in sent
+            and each.trigger_on
+            and each.held is None
+            and state.versions[each.process, each.version].has_trigger
+            and state.runs_here(environment, each.process)
+        ):
+            yield c.AccessChange(
+                kind=trigger_starts.RECORD_KIND,
+                name=f"{environment}/{each.process}",
+                value=trigger_starts.UNDECIDED.encode(),
+            )
 
 
 def on_adoption(records: RecordStore, environment: str, site: str) -> Iterator[c.AccessChange]:

@@ -1,12 +1,13 @@
 """Combine a site's report, its part in the rollout and its overrides into a row."""
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
 from molecule.hybrid.site_table import cell_text
 from molecule.hybrid.site_table.columns import ABSENT, Column, Columns
 from molecule.model.hybrid.deployment import REFUSALS_WITHOUT_STATUS
+from molecule.node.moves import site_holds
 
 _Json = Mapping[str, Any]
 _NOT_ROLLED_OUT: Final[_Json] = {"state": None, "age_ms": None, "error": "", "credentials": ()}
@@ -45,6 +46,11 @@ class RowBuilder:
                 for column in self.shown
                 if (value := column.value_in(overrides)) is not ABSENT
             },
+            "unknown_cells": [
+                column.key
+                for column in self.shown
+                if _differs(column, rollout.get("differences", ()))
+            ],
             "credentials": {
                 column.key: self._credential(site, column.name, reported["link"], rollout, used)
                 for column in self.shown
@@ -59,8 +65,13 @@ class RowBuilder:
         state, error = entry.get("state"), entry.get("error", "")
         is_new = link == "awaiting_enrolment"
         is_own = (site, name) in self.own
-        if state in ("local", "kept"):
+        if state == "local":
             return {"source": "set_at_site", "delivery": None, "error": error}
+        held = (x for x in rollout.get("differences", ()) if x["kind"] == "credential")
+        if state == "kept" or any(
+            x["name"] == name and x["site"] != site_holds.ABSENT for x in held
+        ):
+            return {"source": "kept", "delivery": None, "error": error}
         if is_own or (name in self.shared and rollout is not _NOT_ROLLED_OUT):
             delivery = "delivered" if state == "delivered" else "pending"
             return {
@@ -77,6 +88,14 @@ class RowBuilder:
             is_known = is_new or state == "missing" or rollout["state"] == "deployed"
             source = "missing" if is_known else "unknown"
         return {"source": source, "delivery": None, "error": error}
+
+
+def _differs(column: Column, differences: Iterable[_Json]) -> bool:
+    """Return whether a held site may have another value in a cell than the hub has for it."""
+    own = f"{column.kind}s.{column.connection or column.name}"
+    names = (one["name"] for one in differences if one["kind"] == "settings")
+    # A difference has no name if the site does not return its settings.
+    return column.kind != "credential" and any(name in ("", own) for name in names)
 
 
 def _processes(attached: _Json | None, dropped: _Json | None) -> list[dict[str, Any]]:

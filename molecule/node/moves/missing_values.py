@@ -3,8 +3,10 @@
 This is never a refusal, because a process may treat a value as optional.
 """
 
+import re
 from collections import defaultdict
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
+from typing import Any, Final
 
 import orjson
 
@@ -18,6 +20,8 @@ from molecule.node.access import visibility
 from molecule.node.moves.fleet_plan import listed
 from molecule.node.queries.deployed.source_files import SourceQueries
 from molecule.wire.v1 import commands_pb2 as c
+
+_FIELD: Final = re.compile(rb"\$environment\.values\.(\w+(?:\.[A-Za-z_]\w*)+)")
 
 
 async def of_deployed(
@@ -55,13 +59,18 @@ async def of_packages(
     except MoleculeError as error:
         return [_unchecked(error)]
     readers = defaultdict[str, list[str]](list)
+    paths: dict[str, list[str]] = {}
     for process in sorted(read):
-        for value in read[process]:
-            if value not in settings["values"]:
-                readers[value].append(process)
+        own = {name: [name] for name in read[process]}
+        fields = (one.decode().split(".") for one in _FIELD.findall(processes[process][1]))
+        own |= {".".join(path): path for path in fields if path[0] in read[process]}
+        paths |= own
+        for value in own:
+            readers[value].append(process)
     lacking = defaultdict[tuple[str, tuple[str, ...]], list[str]](list)
     for site in sorted(set(sites) - {HUB}) if readers else ():
-        for value in readers.keys() - site_overrides.for_site(settings, site)["values"].keys():
+        values = site_overrides.for_site(settings, site)["values"]
+        for value in (name for name, path in paths.items() if _lacks(values, path)):
             running = tuple(
                 process
                 for process in readers[value]
@@ -70,17 +79,37 @@ async def of_packages(
             if running:
                 lacking[value, running].append(site)
     return [
-        _describe(settings["environment"], value, running, names)
+        _describe(settings["environment"], paths[value], running, names)
         for (value, running), names in sorted(lacking.items())
     ]
 
 
-def _describe(environment: str, value: str, processes: Collection[str], sites: list[str]) -> str:
+def _lacks(values: Any, path: Sequence[str]) -> bool:
+    """Return whether the last name of a path is missing. A missing value has its own warning."""
+    if len(path) > 1 and path[0] not in values:
+        return False
+    for name in path:
+        if not isinstance(values, dict):
+            return False
+        if name not in values:
+            return True
+        values = values[name]
+    return False
+
+
+def _describe(
+    environment: str, path: Sequence[str], processes: Collection[str], sites: list[str]
+) -> str:
     site = "SITE" if sites[1:] else sites[0]
+    remedy = (
+        f"add it to the value {path[0]} that applies there, as a field"
+        if path[1:]
+        else f"run `molecule site table set {environment} {site} values.{path[0]}=VALUE`, or add a "
+        "shared value"
+    )
     return (
-        f"$environment.values.{value} is not set at {listed(sites)}, but is read there by "
-        f"{listed(processes)}: run `molecule site table set {environment} {site} "
-        f"values.{value}=VALUE`, or add a shared value, which may be null if it is optional"
+        f"$environment.values.{'.'.join(path)} is not set at {listed(sites)}, but is read there by "
+        f"{listed(processes)}: {remedy}, which may be null if it is optional"
     )
 
 

@@ -1,12 +1,16 @@
 """What a restored or new hub plans and holds, given what its held sites really run."""
 
+from types import SimpleNamespace
+
 import pytest
 
-from molecule.hybrid.recovery import adoption, held_processes
-from molecule.model.hybrid.deployment import Active
-from molecule.model.hybrid.recovery import Inventory
+from molecule.hybrid.orders import new_processes
+from molecule.hybrid.recovery import adoption, guard, held_processes
+from molecule.model.hybrid.deployment import Active, SyncRequest
+from molecule.model.hybrid.recovery import InspectReply, Inventory
 from molecule.node.moves.records import MOVED
 from molecule.node.moves.site_holds import LEDGERS, Hold, Ledger
+from molecule.node.moves.unknown_pauses import UNKNOWN_PAUSES
 from tests.adapters.hybrid.test_moves import PATH, REMOTE, files, hub  # noqa: F401
 
 
@@ -119,3 +123,32 @@ async def test_an_export_is_applied_only_if_no_other_cluster_is_known(hub, other
     assert "under `sites:` for south" in message
     assert ("-f FOLDER --prune" in message) == (other == "none")
     assert ("Do not apply the export itself" in message) == (other != "none")
+
+
+@pytest.mark.parametrize("is_on", [True, False])
+async def test_a_copied_hub_holds_the_trigger_that_a_site_has_taken_over(hub, monkeypatch, is_on):  # noqa: F811
+    async def call(*_):
+        processes = {"pay": Active(version="later", trigger_on=is_on)}
+        return InspectReply(environments={"dev": Inventory(revision="a:7", processes=processes)})
+
+    await hub.apply_files(files())
+    monkeypatch.setattr(guard, "commit", lambda _, *changes: hub.commit(*changes))
+    calls = SimpleNamespace(call=call)
+    context = SimpleNamespace(state=lambda: hub.node.state, records=hub.records, calls=calls)
+    await guard.RecoveryGuard(context, "north").screen(SyncRequest(environments={}), [])
+    assert hub.held() == (["hub"] if is_on else [])
+
+
+async def test_a_further_site_starts_with_the_pauses_that_the_hub_has_lost(hub):  # noqa: F811
+    await hub.attach("north")
+    await hub.apply_files(files())
+    lost = ("dev/process/pay", "dev/trigger/pay", "dev/connection/bank", "other/connection/erp")
+    await hub.commit(*(UNKNOWN_PAUSES.put(f"north/{one}", value=True) for one in lost))
+    plan = await hub.tenants.gate.moves.of_clusters("dev", ["north", "south"])
+    assert sum("will start paused at south" in one for one in plan.warnings) == 3
+    desired = {"pay": Active(version="any", trigger_on=True)}
+    orders = [one.order for one in new_processes.needed(hub.node.state, "dev", desired, {})]
+    assert [(one.name, one.is_pause) for one in orders] == [
+        (name, True) for name in ("pay", "dev/pay", "dev/bank")
+    ]
+    assert not list(new_processes.needed(hub.node.state, "dev", desired, desired))

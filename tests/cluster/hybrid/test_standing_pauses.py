@@ -115,7 +115,7 @@ async def test_a_change_names_the_dropped_site_that_it_does_not_reach(hybrid, ba
     assert "site_warnings" not in changed.json()
 
 
-async def test_a_restored_hub_warns_about_the_pauses_that_it_lost(hybrid, bank, cli, tmp_path):
+async def test_a_new_site_gets_the_pauses_that_a_restored_hub_has_lost(hybrid, bank, cli, tmp_path):
     await deploy(hybrid, bank, "lost", ["east"], trigger=EVERY_SECOND)
     async with undone(hybrid, hybrid.hub, tmp_path / "copy"):
         for noun in NOUNS:
@@ -126,12 +126,8 @@ async def test_a_restored_hub_warns_about_the_pauses_that_it_lost(hybrid, bank, 
 
     attaching = "site attach lost --site east --site west"
     printed = await cli(f"{attaching} --plan")
-    assert printed.count("no record of that pause, so it will not be paused at west") == 3, printed
-    for noun in NOUNS:
-        command = f"{noun} pause {target(noun, 'lost')}"
-        assert command in printed
-        await cli(command)
-    assert "no record" not in await cli(f"{attaching} --yes")
+    assert printed.count("no record of that pause, so it will start paused at west") == 3, printed
+    await cli(f"{attaching} --yes")
     await rollout(hybrid, "lost", "complete", west="deployed")
     assert await payers(bank) == set()
     for noun in NOUNS:

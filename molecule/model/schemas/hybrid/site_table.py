@@ -55,7 +55,7 @@ class SiteRowProcess(_Shape):
 class SiteRowCredential(_Shape):
     """Where a site's value of a credential comes from, and whether it has arrived."""
 
-    source: Literal["set_at_site", "own", "shared", "missing", "unused", "unknown"]
+    source: Literal["set_at_site", "kept", "own", "shared", "missing", "unused", "unknown"]
     delivery: Literal["delivered", "pending", "awaiting_enrolment"] | None
     error: str
 
@@ -82,6 +82,10 @@ class SiteRow(_Shape):
     error: str
     processes: list[SiteRowProcess]
     cells: dict[str, str]
+    unknown_cells: list[str] = Field(
+        default_factory=list,
+        description="The columns in which a held site may have another value than the hub.",
+    )
     credentials: dict[str, SiteRowCredential]
 
 

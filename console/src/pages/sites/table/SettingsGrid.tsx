@@ -11,6 +11,7 @@ import styles from "./table.module.css";
 
 const SOURCES = {
   set_at_site: "Set at the site",
+  kept: "Kept from before the restore",
   own: "Its own value",
   shared: "Shared value",
   missing: "No value",
@@ -96,6 +97,7 @@ function Cell({ row, column, edit, readOnly, onChange }: CellProps) {
   const name = `${columnTitle(column)} at ${row.site}`;
   const credential = row.credentials[column.key];
   const stored = credential ? SOURCES[credential.source] : (column.shared ?? "Not set");
+  const isUnknown = row.unknown_cells?.includes(column.key);
   return (
     <div className={`field ${styles.cell}`}>
       <CellInput
@@ -105,6 +107,7 @@ function Cell({ row, column, edit, readOnly, onChange }: CellProps) {
         placeholder={edit === null ? "Will be deleted" : stored}
         value={edit ?? row.cells[column.key] ?? ""}
       />
+      {isUnknown && <Badge tone="warning">The site may have another value</Badge>}
       {credential?.source === "missing" && <Badge tone="danger">Missing</Badge>}
       {credential?.error ? (
         <small data-tone="danger">{credential.error}</small>
