@@ -207,8 +207,8 @@ def _check_waits(state: ClusterState) -> Iterator[str]:
         yield "waits and waiting executions differ"
     for item in state.executions.values():
         awaited = item.progress.awaited if item.progress is not None else ()
-        if item.state is _S.ASSIGNED:
-            continue  # Its owner may list approvals, and notices their decisions itself.
+        if item.state in (_S.ASSIGNED, _S.PENDING):
+            continue  # It may list approvals, whose decisions its owner notices.
         if awaited and item.state is not _S.WAITING:
             yield f"{item.id} awaits signals but is {item.state}"
         if transitions.has_awaited_signal(item) and not item.wait_until_ms:

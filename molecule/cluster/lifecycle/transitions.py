@@ -19,7 +19,7 @@ from molecule.cluster.lifecycle import (
     waiting_dispatchers,
 )
 from molecule.cluster.rules import replay_table
-from molecule.cluster.rules.data import document_refs, retention
+from molecule.cluster.rules.data import document_refs, once_per_question, retention
 from molecule.cluster.rules.executions import (
     child_executions,
     concurrent_retries,
@@ -84,7 +84,7 @@ def assign(
 ) -> Token:
     """Assign the execution to `node` and return the new fencing token."""
     changes.touch(execution)
-    _leave_state(state, execution, changes)
+    _leave_with_questions(state, execution, changes)
     state.token_last = Token(state.token_last + 1)
     execution.node = node.id
     execution.incarnation = node.incarnation
@@ -106,7 +106,7 @@ def requeue(state: ClusterState, execution: Execution, changes: Changes, *, reas
     """Return the execution to PENDING, and make it ready if it holds its concurrency key."""
     changes.touch(execution)
     straggler_key_locks.unregister_parked(state, execution, changes)
-    _leave_state(state, execution, changes)
+    _leave_with_questions(state, execution, changes)
     execution.reason = reason
     _enter_state(state, execution, _S.PENDING, changes, {"reason": reason})
     if run_queues.holds_key(state, execution):
@@ -452,6 +452,14 @@ def _remove_finished(
         group.dead_letters += execution.progress.dead_letters if execution.progress else 0
 
 
+def _leave_with_questions(state: ClusterState, execution: Execution, changes: Changes) -> None:
+    """Leave a state, but keep the questions open that can be decided at any time."""
+    kept = once_per_question.untimed(state, execution)
+    _leave_state(state, execution, changes)
+    if kept:
+        ensure_progress(execution).awaited = kept
+
+
 def _leave_state(state: ClusterState, execution: Execution, changes: Changes) -> None:
     """Remove the execution from the indexes of its current state."""
     match execution.state:
@@ -459,6 +467,8 @@ def _leave_state(state: ClusterState, execution: Execution, changes: Changes) ->
             run_queues.leave_lane(state, execution)
             # An execution that has started can no longer expire.
             state.expiries.remove(execution.expires_at_ms, execution.id)
+            if execution.progress is not None:
+                execution.progress.awaited = ()
         case _S.ASSIGNED:
             node = state.nodes[execution.node]
             del node.held[execution.id]

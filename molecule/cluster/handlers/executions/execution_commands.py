@@ -22,7 +22,7 @@ from molecule.cluster.lifecycle import (
     unrecorded_requests,
 )
 from molecule.cluster.rules import replay_table, standby_protection
-from molecule.cluster.rules.data import document_refs
+from molecule.cluster.rules.data import document_refs, once_per_question
 from molecule.cluster.rules.executions import (
     child_executions,
     data_loss_window,
@@ -164,7 +164,10 @@ def record_checkpoint(
     record_journals.store(state, execution, command.journal, changes, sequence=command.sequence)
     changes.add_event(state, execution, "checkpoint", {"sequence": progress.sequence})
     if command.approvals or progress.awaited:
+        # Only a checkpoint with a check for signals lists the approvals.
+        kept = () if command.counts_signals else once_per_question.untimed(state, execution)
         signal_commands.open_approvals(state, execution, command.approvals, changes)
+        progress.awaited = progress.awaited or kept
     if command.counts_signals:
         signals = signal_commands.count_unconsumed(execution)
         return Applied(progress.sequence, {"value": signals, **facts})

@@ -108,7 +108,7 @@ def send_signal(state: ClusterState, command: wire.SendSignal, changes: Changes)
 def decide_approval(state: ClusterState, command: wire.DecideApproval, changes: Changes) -> Outcome:
     """Record an approval decision once, and resume the execution that waits for it.
 
-    A decision is accepted only while the execution is waiting or its owner lists the approval.
+    A decision is accepted only while the execution lists the approval.
     Otherwise an owner could be acting on the timeout, and an accepted decision must take effect.
     """
     signal = command.signal

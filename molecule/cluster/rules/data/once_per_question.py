@@ -8,7 +8,7 @@ Invariant: at most one execution that can take a decision lists the question.
 
 from collections.abc import Iterable
 from enum import Enum, auto
-from typing import Any
+from typing import Any, Final
 
 from molecule.cluster.rules.data.once_per_record import Record
 from molecule.cluster.rules.executions import child_executions
@@ -23,6 +23,8 @@ from molecule.model.runtime.execution_states import PARKED
 from molecule.model.runtime.versions import version_traits
 from molecule.wire.v1 import commands_pb2 as wire
 from molecule.wire.v1.state_pb2 import RecordEffect
+
+_UNTIMED_QUESTION_RULES: Final = 13
 
 
 class Standing(Enum):
@@ -64,6 +66,18 @@ def ask(
     if own is not other and version_traits.LEAVES_OPEN_QUESTIONS in traits:
         return Standing.LEFT_OUT, {approval_ids.ASKED_BY: holder.id}
     return Standing.HELD, None
+
+
+def untimed(state: ClusterState, execution: Execution) -> tuple[AwaitedSignal, ...]:
+    """Return the open questions that stay open between two waits.
+
+    A question with a timeout must close, because the owner may be acting on that timeout.
+    """
+    awaited = execution.progress.awaited if execution.progress is not None else ()
+    if not awaited or execution.is_cancelled or state.rules_version < _UNTIMED_QUESTION_RULES:
+        return ()
+    traits, start = run_queues.version_of(state, execution).traits, version_traits.UNTIMED_QUESTION
+    return tuple(x for x in awaited if f"{start}{approval_ids.step_for_signal(x.name)}" in traits)
 
 
 def on_decided(

@@ -29,6 +29,11 @@ def traits(definition: ProcessDefinition, *, is_sync: bool) -> dict[str, bool]:
             for one in steps
             if one.capabilities.asks_once_per
         },
+        **{
+            f"{version_traits.UNTIMED_QUESTION}{one.path}": True
+            for one in steps
+            if one.capabilities.asks_once_per and one.timeout_ms is None
+        },
         version_traits.KEEPS_WATERMARK: trigger.can_start_at_end,
         version_traits.KEEPS_PROGRESS: is_sync or is_unknown or has_cursor or needs_keys,
     }

@@ -276,9 +276,15 @@ async def test_a_doubt_and_an_approval_do_not_hold_up_each_other(shop):
     shop.unavailable = set()
     (parked,) = shop.node.node.state.parked
     later = await run(shop)
-    # The run polls for the record in doubt, and lists its approvals only between two polls.
-    while shop.node.node.state.executions[later].state != "WAITING":
+    execution = shop.node.node.state.executions[later]
+    # The run polls for the record in doubt, and the decision comes during such a poll.
+    last_attempt = execution.attempts + 3
+    for _ in range(100):
+        assert await asked(shop) == [2, 4]
+        if execution.attempts == last_attempt:
+            break
         await play(shop, 1)
+    assert (execution.attempts, execution.state) == (last_attempt, "ASSIGNED")
     await decide(shop, 2, "approve")
     assert sorted(shop.sent()) == [1, 2, 5]
     await shop.node.act("cancel", parked)
