@@ -438,6 +438,12 @@ class Reconciler:
             attempt.refusals[side] = f"The write to the {SIDE_NAMES[side]} failed: {result.message}"
             if result.error_class is ErrorClass.TRANSIENT_UNKNOWN:
                 attempt.is_read[side] = False
+                if intent.kind is WriteKind.CREATE and intent.former is None:
+                    # The time rules out older records as the result.
+                    sent = Former(
+                        {}, {}, self._pairing.execution, self._pairing.evidence.started_ms
+                    )
+                    intent = intent._replace(former=sent)
                 recovery.must_wait(self._pairing, attempt, intent)
             else:
                 link.intent = None

@@ -6,6 +6,7 @@ its result.
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
+from typing import Final
 
 from molecule.component.sync.rules import RecordRules
 from molecule.component.sync.sides import SyncRecord
@@ -29,10 +30,13 @@ from molecule.model.sync.links import (
 )
 from molecule.steps.sync.candidates.spelling import is_certain
 from molecule.steps.sync.children.entries import without_lines
+from molecule.steps.sync.contradictions.former_values import stamp_of
 from molecule.steps.sync.matching import CANDIDATES_SHOWN_MAX
 from molecule.steps.sync.pairing import Attempt, Pairing
 from molecule.steps.sync.search import Search
 
+_CLOCK_TOLERANCE_MS: Final = 24 * 3_600_000
+"""An application may show its local time without an offset."""
 _Candidates = dict[RecordId, tuple[Values, Link | None]]
 
 
@@ -154,7 +158,9 @@ async def _search_list(
                 continue
             shown = pairing.shown_by(side, record) or {}
             for (attempt, intent), possible in zip(overdue, results, strict=True):
-                if record.id not in _rejected(attempt) and _may_result(rules, intent, shown):
+                if record.id in _rejected(attempt) or _is_older(pairing, intent, record, shown):
+                    continue
+                if _may_result(rules, intent, shown):
                     possible.add(rules, without_lines(rules, intent), record, shown, link)
     for (attempt, intent), possible in zip(overdue, results, strict=True):
         own, some = without_lines(rules, intent), possible.candidates()
@@ -167,6 +173,14 @@ async def _search_list(
             attempt.stop(State.IN_DOUBT, _question(rules, own, possible))
         else:
             attempt.link.intent = None
+
+
+def _is_older(pairing: Pairing, intent: Intent, record: SyncRecord, shown: Values) -> bool:
+    """Return whether a record with other match values was last changed before a create was sent."""
+    stamp, key = stamp_of(pairing, intent.side, record), _key(pairing.rules, intent)
+    if not (intent.former and isinstance(stamp, float) and key) or _shows(intent, key, shown):
+        return False
+    return stamp * 1_000 < intent.former.at_ms - _CLOCK_TOLERANCE_MS
 
 
 def _question(rules: RecordRules, intent: Intent, possible: _PossibleResults) -> str:

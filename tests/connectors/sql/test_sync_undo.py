@@ -99,6 +99,25 @@ async def test_unmapped_columns_of_a_row_and_its_lines_come_back(db, story):
         assert await db.run(query) == before
 
 
+async def test_a_line_and_a_row_that_return_get_their_unmapped_columns(db, story):
+    await db.tables(f"{HEAD}, tax varchar(9)", f"{ITEM}, tax varchar(9)")
+    query = "SELECT no, position, h.tax, i.tax FROM heads h JOIN items i ON order_id = h.id"
+    async with rest_collections.serving() as shop:
+        line = "INSERT INTO items (order_id, position, quantity, tax) VALUES (1, 1, 5, 'FR')"
+        job = await story(shop, HEADS + LINES, line, "UPDATE heads SET tax = 'DE'")
+        before, head = await db.run(query), shop.all("heads")[0]
+        for holder, key in ((head["items"], 0), (shop.records["heads"], head["id"])):
+            removed = holder.pop(key)
+            await job.poll()
+            assert await db.run(query) == []
+            job.now_ms += 2 * 3_600_000
+            await job.poll()
+            holder.append(removed) if isinstance(holder, list) else holder.update({key: removed})
+            await job.poll()
+            assert (await db.run(query), job.load.warnings) == (before, "")
+        await job.agree()
+
+
 async def test_a_large_column_is_named_and_does_not_prevent_the_deletion(db, story):
     text = "text" if db.name in ("postgres", "sqlite") else "longtext"
     await db.tables(f"{HEAD}, tax varchar(9), scan {text}", ITEM)

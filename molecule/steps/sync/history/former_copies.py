@@ -33,7 +33,7 @@ class FormerValues:
     lines: dict[tuple[str, str], Values] = field(default_factory=dict)
     """By the name of the list and the label of the line."""
     replaces: RecordId | None = None
-    """The ID of the deleted record, unless the application has refused some of its values."""
+    """The ID of the deleted record, unless the new one may lack some of its values."""
 
 
 class FormerCopies:
@@ -69,7 +69,9 @@ class FormerCopies:
             return found
         if intent.kind is WriteKind.CREATE:
             found.record = self._record_values(entries[0], refused)
-            found.replaces = None if refused else entries[0].ids[side]
+            found.replaces = (
+                entries[0].ids[side] if not refused and self._is_whole(entries[0]) else None
+            )
         for child in self._rules.children:
             former = list(_former_lines(child, entries))
             for label, line in _new_lines(child, intent):
@@ -149,6 +151,16 @@ class FormerCopies:
             return False
         names = (x.name for x in self._rules.fields if not x.ref and x.name in intent.expected)
         return all(same(intent.expected[name], former.get(name)) for name in names)
+
+    def _is_whole(self, deletion: Entry) -> bool:
+        """Return whether the history has all values of a record, and a create can send them."""
+        side, before = self._pairing.sides[deletion.side], deletion.before
+        lists = (one.lists[deletion.side] for one in self._rules.children)
+        if self._assigned[deletion.side] is None and any(
+            x.is_stored and x.items(before) for x in lists
+        ):
+            return False
+        return NOT_KEPT not in before and (side.has_whole_records or side.fields.read is None)
 
     def _record_values(self, deletion: Entry, refused: Collection[str]) -> dict[str, Any]:
         rules, side, assigned = self._rules, deletion.side, self._assigned[deletion.side]

@@ -164,3 +164,22 @@ async def test_a_common_value_does_not_hide_the_likely_result_of_a_create(has_si
     assert question.candidates[0][0] == (113 if has_similar_code else 101)
     assert ("only have values that were sent as `phone`" in question.message) != has_similar_code
     assert len(target.rows) == 12 + has_similar_code
+
+
+@pytest.mark.parametrize("point", ["write", "written"])
+async def test_a_record_that_is_older_than_a_lost_create_is_not_its_result(point):
+    sync, source, target = people(
+        is_two_way=False, on_create=(None, lambda _: {"at": "1970-01-12T13:00:00Z"})
+    )
+    target.change_field = "at"
+    target.add(code="T", phone="none", at="1970-01-01T12:00:00Z")
+    source.add(code="A", phone="none")
+    target.normalizers["code"] = lambda code: "assigned" if point == "written" else code
+    target.hooks[point] = raising(lost_response())
+    await sync.poll(2)
+    link = await sync.link(1)
+    assert len(target.rows) == 2
+    if point == "write":
+        assert (link.state, link.ids) == (State.AGREED, [1, 102])
+    else:
+        assert [key for key, _ in link.attention.candidates] == [102]
