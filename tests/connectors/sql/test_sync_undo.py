@@ -311,9 +311,10 @@ async def test_an_unmapped_edit_just_before_a_deletion_is_kept(
     )
 
     async def then_edit(pairing, writes):
-        await complete(pairing, writes)
+        obstacles = await complete(pairing, writes)
         if writes and due:
             await db.run(due.pop())
+        return obstacles
 
     async with rest_collections.serving() as shop:
         job = await story(
