@@ -332,6 +332,8 @@ class FileReruns:
     """Whether a second run leaves nothing of the first one."""
     is_repeatable: bool = False
     """Whether a second run sends, adds and asks nothing twice."""
+    orders_records: bool = False
+    """Whether only the age of its file tells which of two writes of a record is newer."""
 
 
 @runtime_checkable

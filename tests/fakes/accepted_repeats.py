@@ -18,8 +18,6 @@ _CODES: Final = (
     "stale_record"
 )
 _REFUSED: Final = re.compile(rf"(processes/\S+?\.yaml):\d+:\d+ (?:(?!\\n).)*?\[({_CODES})\]")
-_RETURNED_FILE: Final = re.compile(r"(processes/\S+?\.yaml):\d+:\d+ trigger\.if_same_name: a fail")
-_WATCH: Final = re.compile(r"""(\n +)?"?type"?: "?\w+\.watch"?""")
 _JSON_LIST: Final = '{"accept_warnings": ['
 _TOP_LEVEL_LIST: Final = re.compile(r"^accept_warnings: \[", re.MULTILINE)
 
@@ -28,8 +26,6 @@ def after(refusal: str, files: Mapping[str, str]) -> dict[str, str] | None:
     """Return the files with the line that an error message asks for, if it does."""
     refused = {path: code for path, code in _REFUSED.findall(refusal) if path in files}
     changed = {path: _accepting(files[path], code) for path, code in refused.items()}
-    for path in files.keys() & _RETURNED_FILE.findall(refusal):
-        changed[path] = _WATCH.sub(_with_newest, changed.get(path, files[path]), count=1)
     return {**files, **changed} if changed else None
 
 
@@ -38,11 +34,6 @@ def build(files: Mapping[str, str], environment: str, registry: Registry) -> Bui
     built = package.build({k: v.encode() for k, v in files.items()}, environment, registry)
     accepting = after("\n".join(map(str, built.findings)), files)
     return build(accepting, environment, registry) if accepting else built
-
-
-def _with_newest(watch: re.Match[str]) -> str:
-    separator = watch[1] or ", "
-    return f'{watch[0]}{separator}"if_same_name": "newest"'
 
 
 def _accepting(text: str, code: str) -> str:

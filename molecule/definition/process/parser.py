@@ -52,7 +52,6 @@ from molecule.definition.process.checks import (
     record_key_checks,
     replacement_checks,
     retry_checks,
-    returned_file_checks,
     shared_file_checks,
     source_version_checks,
     spread_checks,
@@ -175,7 +174,6 @@ def _with_checked_writes(definition: ProcessDefinition, findings: Findings) -> P
     newer_event_checks.check(definition, findings)
     bookmark_checks.check(definition, findings)
     combined_file_checks.check(definition, findings)
-    returned_file_checks.check(definition, findings)
     unused_lookups.check(definition, findings)
     shared_file_checks.check(definition, findings)
     reread_files.connect(definition)

@@ -128,6 +128,11 @@ _NO_HEADER: Final = (
     "file, which was moved while its writer paused; add the header or join the two files, and "
     f"move the result into the watched folder; to prevent this, {_ADVICE}"
 )
+_SAME_NAME: Final = (
+    "a file of this name has failed, and other files have run since; if this file corrects it, add "
+    "`if_same_name: correction` to the trigger, so that their newer data stays; if it has new "
+    "data, add `if_same_name: newest`; then move it into the watched folder"
+)
 
 FIELDS: Final[Mapping[str, Field]] = {
     "pattern": Field.text("File name pattern without folders, such as `flights-*.csv.gz`."),
@@ -164,8 +169,9 @@ FIELDS: Final[Mapping[str, Field]] = {
     "if_same_name": Field.choice(
         "The meaning of a file with the name of one that has failed in the last 90 days. A "
         "`correction` is as old as the failed file, so it replaces no record that a later file "
-        "has written. `newest` suits names that are used again for new data. Required if `pattern` "
-        "has a wildcard and a step overwrites records without a `source_version`.",
+        "has written. `newest` suits names that are used again for new data. Without this setting, "
+        "such a file is refused if other files have run in between, and a step overwrites records "
+        "without a `source_version`.",
         ("correction", "newest"),
         required=False,
     ),
@@ -235,7 +241,7 @@ class FileTrigger(CoreCapabilities, ABC):
             self.output_shape = self.record_schema.shape
         self._per_document = config.text("per") == "document"
         self._if_duplicate = config.text("if_duplicate")
-        self._takes_corrections = config.optional_text("if_same_name") == "correction"
+        self._if_same_name = config.optional_text("if_same_name")
         self._batch_size = config.limits.batch_size
         self._stable_ms = config.duration_ms("stable_for")
         self._every_s = config.duration_ms("every") / 1000
@@ -534,6 +540,9 @@ class FileTrigger(CoreCapabilities, ABC):
         """Return the number of the first record to submit, or None if the file was rejected."""
         context, file = watch.context, content.source
         if (earlier := await self._earlier_part(watch, file)) is None:
+            if not is_started and self._has_unknown_age(watch, file):
+                await self._reject_file(context, file, _SAME_NAME)
+                return None
             if not await self._lacks_header(watch, content):
                 return 0
             await self._reject_file(context, file, _NO_HEADER)
@@ -555,6 +564,14 @@ class FileTrigger(CoreCapabilities, ABC):
             place = StableFile(f"{file.name}:{cut.line}", file.version, digest)
             await watch.archiver.report_unread(place, _CUT_RECORD)
         return through if self._skips(earlier) or not has_more else 0
+
+    def _has_unknown_age(self, watch: _Watch, file: StableFile) -> bool:
+        """Return whether it matters if a file corrects a failed one, and only the author knows."""
+        if self._if_same_name or not self.reruns.orders_records:
+            return False
+        later = watch.moved.since_failure(file.name, file.digest, watch.context.now_ms())
+        others = (one for one in watch.in_progress.values() if one.name != file.name)
+        return later is not None and (bool(later) or next(others, None) is not None)
 
     def _skips(self, earlier: EarlierPart) -> bool:
         """Return whether the records of an earlier part are left out of the grown file."""
@@ -614,7 +631,9 @@ class FileTrigger(CoreCapabilities, ABC):
             # If the file fails and is put back, the whole of it must not count as a duplicate.
             prefix = f"{prefix}from-{skipped}/"
         reading = FileProgress(self.name, content, group, progress, context.now_ms(), prefix)
-        reading.may_be_corrected = self._takes_corrections
+        # Until the author has answered, the cluster must keep the age that a correction would get.
+        is_open = not self._if_same_name and self.reruns.orders_records
+        reading.may_be_corrected = is_open or self._if_same_name == "correction"
         duplicates_before = context.duplicate_count
         declared = replace(self._declared(context.client), reopen=content.chunks)
         try:

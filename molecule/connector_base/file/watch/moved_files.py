@@ -19,6 +19,8 @@ FILES_MAX: Final = 1_000
 _CHECK_MS_MIN: Final = 1_000
 _CHECK_MS_MAX: Final = 3_600_000
 _AGE_PER_INTERVAL: Final = 4
+_FAILURE_MS: Final = 90 * 86_400_000
+"""As long as the cluster keeps the age of a failed file."""
 
 
 class MovedFile(NamedTuple):
@@ -90,6 +92,22 @@ class MovedFiles:
     def with_name(self, name: str) -> list[MovedFile]:
         """Return the files that had this name, oldest first."""
         return [file for file in self._files.values() if file.name == name]
+
+    def since_failure(self, name: str, digest: str, now_ms: int) -> list[MovedFile] | None:
+        """Return the files of other names that have run since another file of this name failed.
+
+        Returns None if no such file has failed, or if one of this name has completed since.
+        """
+        later: list[MovedFile] | None = None
+        for file in self._files.values():
+            if file.name != name:
+                if later is not None and (file.is_completed or file.through):
+                    later.append(file)
+            elif file.is_completed:
+                later = None
+            elif later is None and file.digest != digest and now_ms - file.moved_ms < _FAILURE_MS:
+                later = []
+        return later
 
     def with_digest(self, digest: str) -> MovedFile | None:
         """Return the last file with this content."""

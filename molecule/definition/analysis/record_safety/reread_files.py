@@ -5,7 +5,7 @@ from typing import Final
 from molecule.component.purposes import Purpose, Store
 from molecule.component.triggering import FileReruns, RerunsFiles
 from molecule.definition.analysis import rereads, step_roles
-from molecule.definition.process.model import ProcessDefinition, StepNode
+from molecule.definition.process.model import OrderedWrite, ProcessDefinition, StepNode
 from molecule.model.effect import WriteKind
 
 _OVERWRITING: Final = (WriteKind.OVERWRITE, WriteKind.DELETE, WriteKind.CLEAR, WriteKind.REPLACE)
@@ -26,7 +26,15 @@ def connect(definition: ProcessDefinition) -> None:
         needs_whole_file=any(_needs_whole_file(every, one) for one in every),
         only_overwrites=is_plain and not adding,
         is_repeatable=is_plain and has_keys,
+        orders_records=any(map(_is_ordered_by_file, definition.write_order.writes.values())),
     )
+
+
+def _is_ordered_by_file(write: OrderedWrite) -> bool:
+    step = write.step
+    is_keyed = bool(step.record_key or step.writes.key_sources)
+    has_own_age = write.follows_read or step.has_source_version
+    return is_keyed and not (has_own_age or step.capabilities.handles_files)
 
 
 def _overwrites(every: list[StepNode], step: StepNode) -> bool:

@@ -6,7 +6,6 @@ import pytest
 
 from molecule.component.registry import discover
 from molecule.config import Limits
-from molecule.definition import package
 from molecule.definition.authoring.lint import lint
 from tests.generated.operator.targets import repository
 
@@ -103,25 +102,6 @@ def test_a_transaction_shares_its_versions_only_with_one_of_the_same_name():
 )
 def test_one_process(job, found):
     assert warned(job) == [("job", *one) for one in found.items()]
-
-
-@pytest.mark.parametrize(
-    ("write", "trigger", "is_refused"),
-    [
-        (UPSERT, WATCH, True),
-        (PUT | {"path": "/orders/${id}"}, WATCH, True),
-        (UPSERT, WATCH | {"if_same_name": "correction"}, False),
-        (UPSERT, WATCH | {"if_same_name": "newest"}, False),
-        (UPSERT, WATCH | {"pattern": "prices.csv"}, False),
-        (VERSIONED, WATCH, False),
-    ],
-)
-def test_a_watch_states_the_age_of_a_returned_file(write, trigger, is_refused):
-    texts = repository([process(write, trigger=trigger)], CONNECTIONS)
-    files = {path: text.encode() for path, text in texts.items()}
-    faults = lint(files, discover(), Limits()).faults
-    assert ["add `if_same_name: correction`" in one.hint for one in faults] == [True] * is_refused
-    assert "job" in package.read(files, discover(), Limits(), is_stored=True).definitions
 
 
 TOTALS = {"id": "totals", "type": "aggregate", "count": "n", "max": {"v": "v"}}

@@ -412,3 +412,35 @@ async def test_a_failed_file_that_is_edited_and_put_back_keeps_its_age(
         assert shop.rows() == [(1, kept), (2, 2), (4, 2)]
         await deliver("monday.jsonl", (1, 5))  # The name is free again.
         assert shop.rows()[0] == (1, 5)
+
+
+@pytest.mark.parametrize(("answer", "kept"), [("correction", 3), ("newest", 1)])
+async def test_a_returned_file_needs_an_answer_only_after_other_files(tmp_path, answer, kept):
+    async with shop_with(tmp_path, UPSERT) as shop:
+        (inbox := tmp_path / "inbox").mkdir()
+        shop._process["trigger"] = WATCH
+        shop._connections["files"] = ("file", {"root": str(inbox)})
+        await shop.deploy(UPSERT)
+        shop.sql("INSERT INTO bad VALUES (-1)")
+
+        async def deliver(name, *pairs):
+            (inbox / name).write_text("".join(f'{{"id": {x}, "n": {n}}}\n' for x, n in pairs))
+            while (inbox / name).exists():
+                await shop.node.poll()
+                await shop.node.settle()
+
+        await deliver("sunday.jsonl", (5, 1), (6, -1))
+        await deliver("sunday.jsonl", (5, 2), (6, 2))
+        assert shop.rows() == [(5, 2), (6, 2)]
+
+        await deliver("monday.jsonl", (1, 1), (2, -1))
+        await deliver("tuesday.jsonl", (1, 3))
+        for _ in range(2):
+            await deliver("monday.jsonl", (1, 1), (2, 2))
+            assert shop.rows()[:2] == [(1, 3), (5, 2)]
+        assert any("if_same_name: correction" in str(one) for one in await shop.open_failures())
+
+        shop._process["trigger"] = WATCH | {"if_same_name": answer}
+        await shop.deploy(UPSERT)
+        await deliver("monday.jsonl", (1, 1), (2, 2))
+        assert shop.rows()[:2] == [(1, kept), (2, 2)]
