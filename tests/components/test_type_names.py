@@ -65,8 +65,11 @@ def _without_subprocess(monkeypatch):
 
 def layout(format_, name):
     if format_ == "fixed_width":
-        return read_layout(format_, {"columns": [{"name": "a", "width": 40, "kind": name}]})
-    return read_layout(format_, {"columns" if format_ == "parquet" else "kinds": {"a": name}})
+        columns = [{"name": "a", "width": 40, "kind": name}]
+        return read_layout(format_, {"columns": columns, "decimal": "."})
+    if format_ == "parquet":
+        return read_layout(format_, {"columns": {"a": name}})
+    return read_layout(format_, {"kinds": {"a": name}, "decimal": "."})
 
 
 def written_and_read(format_, value, written_as, read_as):

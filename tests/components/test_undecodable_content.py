@@ -9,7 +9,9 @@ def test_a_body_that_its_charset_cannot_decode_is_also_an_attachment():
     right, wrong = (mime.parse(head % name + b"5 \xa3") for name in (b"iso-8859-1", b"utf-8"))
     assert (right["text"], right["attachments"]) == ("5 £", [])
     assert wrong["text"] == "5 \ufffd"
-    assert wrong["attachments"] == [{"name": "", "media_type": "text/plain", "content": b"5 \xa3"}]
+    assert wrong["attachments"] == [
+        {"name": "", "media_type": "text/plain", "charset": "utf-8", "content": b"5 \xa3"}
+    ]
 
 
 def test_a_repeated_header_keeps_all_its_values():

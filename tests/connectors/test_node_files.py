@@ -106,7 +106,7 @@ async def test_files_next_to_those_of_the_node_can_be_read_and_written(
     config = f"{{type: file.read, connection: c, path: {name}}}"
     assert (await performed(place, config)).values == ("free",)
     await performed(place, f"{{type: file.write, connection: c, path: {name}}}", "new")
-    assert (place / name).read_text() == '"new"'
+    assert (place / name).read_text() == "new"
 
 
 async def test_a_listing_leaves_them_out_and_their_folders_are_closed(place: Path) -> None:

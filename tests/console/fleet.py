@@ -117,7 +117,7 @@ async def run(root):
             "newSiteContext": str(root / "new" / cluster_folder.CONTEXT_FILE),
             "systems": ledger,
         }
-        print(json.dumps(description), flush=True)  # noqa: T201
+        print(json.dumps(description), flush=True)
         await asyncio.Event().wait()
 
 

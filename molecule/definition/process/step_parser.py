@@ -583,7 +583,7 @@ class StepParser:
         if steps := [step for top in body for step in top.all_steps() if step.is_unrepeatable]:
             findings, names = self.reader.findings, [step.id for step in steps]
             is_advisory = all(step.capabilities.was_idempotent for step in steps)
-            report = findings.advise if is_advisory else findings.warn
+            report = findings.suggest if is_advisory else findings.warn
             report(
                 (node.line, node.column),
                 f"{where}.retries",

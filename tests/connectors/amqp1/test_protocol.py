@@ -1,7 +1,6 @@
 """`amqp1` against a scripted peer. `test_amqp.py` runs it against RabbitMQ."""
 
 import asyncio
-import json
 
 import pytest
 
@@ -27,7 +26,7 @@ async def test_service_bus_receives_a_key_an_entity_name_and_bytes():
     assert broker.received("sasl-init")[0]["initial_response"] == f"\0tester\0{PASSWORD}".encode()
     assert parse(broker.received("attach")[0]["target"])[1] == {"address": "orders"}
     sections = broker.sections()
-    assert json.loads(sections["data"]) == "x" * 2000
+    assert sections["data"] == b"x" * 2000
     assert len(sections["properties"]["message_id"]) <= 128
     assert sections["properties"]["group_id"] == "s1"
 

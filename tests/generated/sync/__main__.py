@@ -1,7 +1,5 @@
 """Check generated histories of a sync: `python -m tests.generated.sync [--peers] --count 2000`."""
 
-# ruff: noqa: T201
-
 import argparse
 import asyncio
 import sys

@@ -40,10 +40,13 @@ def test_codes_in_environment_values_stay_as_written():
     ]
 
 
-def test_a_literal_in_a_process_that_loses_characters_gets_a_warning():
+def test_a_literal_in_a_process_that_loses_characters_is_refused():
     step = "{id: a, type: respond, body: {zip: 01067, price: 19.90, rate: 1.000000000000000001}}"
-    built = build(process=f"molecule: 2\nprocess: p\nsteps: [{step}]\n")
-    assert [warning.what for warning in built.warnings if "is read as" in warning.what] == [
+    files = {
+        "environments/dev.yaml": b"environment: dev\n",
+        "processes/p.yaml": f"molecule: 2\nprocess: p\nsteps: [{step}]\n".encode(),
+    }
+    assert [one.what for one in package.build(files, "dev", REGISTRY, Limits()).findings] == [
         "01067 is read as the number 1067",
         "1.000000000000000001 is read as the number 1.0",
     ]

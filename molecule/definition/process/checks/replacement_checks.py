@@ -33,7 +33,7 @@ def check_blocks(definition: ProcessDefinition, findings: Findings) -> None:
             continue
         for step, is_certain in _replacements_of_input(block):
             report = (
-                findings.add if is_certain and _always_reaches(block, step) else findings.advise
+                findings.add if is_certain and _always_reaches(block, step) else findings.suggest
             )
             report(
                 (block.place.line, block.place.column),

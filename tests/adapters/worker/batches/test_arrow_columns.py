@@ -20,7 +20,7 @@ PAIRS = (
 NESTED = [
     "$count(rows)", "rows[0] = rows[1]", "rows[0] != rows[-1]", "rows[1].text = rows[2].text",
     "rows[1].text != rows[0].n", "rows[2].text", "rows[-2].n + 1", "rows[1]", "rows.text",
-    "rows[0].none", "rows = rows", "$exists(rows[1].text)", "$count(rows[0])", "rows",
+    "rows[0].none", "rows = $$.rows", "$exists(rows[1].text)", "$count(rows[0])", "rows",
 ]  # fmt: skip
 
 

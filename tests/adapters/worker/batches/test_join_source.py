@@ -11,7 +11,8 @@ READ = "{id: %s, type: file.read, connection: files, path: %s, format: json_line
 ORDERS, CUSTOMERS = READ % ("orders", "orders.jsonl"), READ % ("customers", "customers.jsonl")
 SAVE = (
     "{id: file, type: combine, format: json_lines}, "
-    "{id: save, type: file.write, connection: files, path: out.jsonl, format: bytes}"
+    "{id: save, type: file.write, connection: files, path: out.jsonl, format: bytes, "
+    "if_incomplete: replace}"
 )
 
 

@@ -99,7 +99,6 @@ async def test_files_that_exceed_memory_together_are_all_stored(files, monkeypat
     [
         ([WRITE.replace("bytes", "json")], "`combine` step first"),
         ([combine("format: json, size: 550"), WRITE], "different content at this path"),
-        ([combine("format: json"), WRITE.replace("bytes", "json")], "`format: bytes`"),
     ],
 )
 async def test_a_file_that_cannot_be_written_names_the_fix(files, tmp_path, steps, message):

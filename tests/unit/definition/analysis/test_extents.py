@@ -17,6 +17,7 @@ from tests.unit.definition.builders import REGISTRY
 SQL = "connection: db, statement: 'SELECT id FROM t WHERE id = :i', parameters: {i: id}"
 ALL = "id: all, type: sql.query, connection: db, statement: 'SELECT id FROM t'"
 LOOKUP = f"{{id: find, type: sql.lookup, {SQL}, output: {{into: found}}}}"
+USE = "{id: use, type: log, message: '${found.id}'}"
 NEUTRAL = [
     "",
     LOOKUP,
@@ -24,7 +25,7 @@ NEUTRAL = [
     LOOKUP + ", {id: m, type: map, to: {id: found.id}}, {id: s, type: sort, by: id}",
     "{id: get, type: http.request, connection: api, path: /rates, output: {property: rates}}",
     f"{{id: d, type: decision, if: id > 0, then: [{LOOKUP}]}}",
-    f"{{id: b, type: branch, paths: {{a: [{{{ALL}}}], b: [{LOOKUP}]}}}}",
+    f"{{id: b, type: branch, paths: {{a: [{{{ALL}}}], b: [{LOOKUP}, {USE}]}}}}",
 ]
 REPLACE = "{id: store, type: sql.replace, connection: db, table: t}"
 WRITES = [

@@ -18,7 +18,6 @@ SEND = "id: s, type: as2.send, connection: a, timeout: 5s"
 CATCH = f"catch: [{{steps: [{QUERY}]}}]"
 STEPS = {
     "no field totl": "{id: m, type: map, to: {a: totl ?? 0}}",
-    "must not repeat": f"{{id: t, type: try, retries: 2, body: [{{{SEND}}}], {CATCH}}}",
 }
 
 
@@ -34,6 +33,12 @@ def test_an_advisory_is_a_warning_only_with_a_named_schema(what):
     assert (inline.faults, inline.warnings) == ((), ())
     assert any(what in each.what for each in inline.suggestions)
     assert any(what in each.what for each in linted("order", STEPS[what]).warnings)
+
+
+def test_a_retried_send_is_a_suggestion():
+    found = linted(INLINE, f"{{id: t, type: try, retries: 2, body: [{{{SEND}}}], {CATCH}}}")
+    assert (found.faults, found.warnings) == ((), ())
+    assert any("must not repeat" in each.what for each in found.suggestions)
 
 
 @pytest.mark.parametrize("schema", [INLINE, "order"])

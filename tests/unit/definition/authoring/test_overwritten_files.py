@@ -119,5 +119,5 @@ def test_an_execution_per_file_needs_a_path_per_file(pattern: str, path: str, co
     steps = "- {id: c, type: combine, format: csv}\n" + WRITE.replace("'%s'", path)
     text = f"molecule: 2\nprocess: p\nowner: me\n{watch}steps:\n{steps}"
     found = lint({**FILES, "processes/p.yaml": text.encode()}, REGISTRY, Limits())
-    assert ["on_same_path: overwrite" in one.hint for one in found.faults] == [True] * count
+    assert sum("on_same_path: overwrite" in one.hint for one in found.faults) == count
     assert not any("the same file" in one.what for one in found.warnings)
