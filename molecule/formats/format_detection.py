@@ -1,5 +1,6 @@
 """Infer a file's compression and format from its name and first bytes."""
 
+import json
 import re
 from collections import Counter
 from collections.abc import Mapping, Sequence
@@ -57,6 +58,8 @@ _MT940: Final = re.compile(
     rb"\A(?:[^\r\n\"<]*+[\r\n]++){0,10}?(?:\x01|[^\r\n\"<]*\{4:)?:20:[^\r\n]*[\r\n]+:2[15]:"
 )
 """Banks put a few lines of their own, or a SWIFT header, before the first field."""
+_MARKUP: Final = re.compile(rb"\s*<(?:\?xml\s|!doctype\s|html[\s>])", re.IGNORECASE)
+_ELEMENT: Final = re.compile(rb"\s*<([\w:.-]+)[\s>].*</\1>\s*", re.DOTALL)
 _MT940_BYTES: Final = 2_048
 _SAMPLE_LINES: Final = 100
 _TITLE_LINES_MAX: Final = 3
@@ -90,6 +93,19 @@ def detect_format(name: str, beginning: bytes) -> str:
     if by_name == "json_lines" and text.partition(b"\n")[0].strip() in {b"[", b"{"}:
         return "json"
     return by_name or by_content
+
+
+def document_kind(beginning: bytes, *, is_whole: bool) -> str:
+    """Return the name of a text's format if that is certainly no table, or else ""."""
+    if _MARKUP.match(beginning) or (is_whole and _ELEMENT.fullmatch(beginning)):
+        return "HTML or XML"
+    if not (is_whole and _FORMAT_BY_CONTENT["json"].match(beginning)):
+        return ""
+    try:
+        json.loads(beginning.decode("latin-1"))
+    except ValueError, RecursionError:
+        return ""
+    return "JSON"
 
 
 def _format_of_sample(text: bytes) -> str:

@@ -56,6 +56,7 @@ from molecule.formats.text_input import (
     invalid_charset,
     line_groups,
     peek,
+    require_table,
     select_charset,
     transcode_to_utf8,
     valid_text,
@@ -189,6 +190,8 @@ def _read_text(
 ) -> Iterator[ReadResult]:
     plain, options = select_charset(chunks, options)
     layout = options.layout
+    if options.format in ("csv", "fixed_width") and not _takes_any_line(layout):
+        plain = require_table(plain)
     if options.format == "json" and layout is None and options.schema is not None:
         start, rest, _ = peek(iter(plain), len, _JSON_START_BYTES)
         plain = chain(start, rest)
@@ -208,6 +211,11 @@ def _read_text(
         quote = _csv_layout(options).quote if options.format == "csv" else ""
         plain, options.report.has_cr_lines = detect_cr_lines(valid_text(plain, options), quote)
         yield from _readers(options).lines(_numbered_lines(plain, options), options, source)
+
+
+def _takes_any_line(layout: object) -> bool:
+    """Return whether a layout reads each line as one value, which may be JSON or XML."""
+    return isinstance(layout, CsvLayout) and not layout.has_header and len(layout.columns) == 1
 
 
 def _numbered_lines(

@@ -12,7 +12,7 @@ from io import BytesIO
 from itertools import chain
 from typing import Final
 
-from molecule.formats.format_detection import detect_compression
+from molecule.formats.format_detection import detect_compression, document_kind
 from molecule.formats.records import (
     EBCDIC_CHARSETS,
     TRANSCODED_CHARSETS,
@@ -107,6 +107,17 @@ def _require_uncompressed(beginning: bytes) -> None:
         raise UnreadableInput(
             f"the file is compressed with {compression}; set `compression: {compression}`{workbook}"
         )
+
+
+def require_table(chunks: Iterable[bytes]) -> Iterator[bytes]:
+    """Return the input. Raises `UnreadableInput` for a document such as a server's error page."""
+    first, rest, is_whole = peek(chunks, len, _LINE_PROBE_BYTES + 1)
+    if kind := document_kind(b"".join(first)[:_LINE_PROBE_BYTES], is_whole=is_whole):
+        raise UnreadableInput(
+            f"the file is no table but {kind}, such as the error of a failed download; fetch it "
+            "again, or set `format`"
+        )
+    return chain(first, rest)
 
 
 def invalid_charset(charset: str, where: str) -> str:

@@ -116,3 +116,37 @@ async def test_a_file_with_only_bad_rows_fails(tmp_path, per, rows, folder):
     (tmp_path / "flights-1.csv").write_text(f"a,b\n{rows}")
     await live(tmp_path, Cluster(finished=True), a_trigger(per=per))
     assert names(tmp_path) == [f"{folder}/flights-1.csv"]
+
+
+@pytest.mark.parametrize(
+    ("pattern", "loaded"), [("*", "a.csv"), ("*.csv", "a.csv"), ("*.tmp", "d.tmp")]
+)
+async def test_a_temporary_file_stays_unless_the_pattern_names_it(
+    tmp_path: Path, pattern: str, loaded: str
+) -> None:
+    files = {"a.csv", "b.csv.filepart", "c.csv.CRDOWNLOAD", "d.tmp", "e.part", "~$f.csv"}
+    for name in files:
+        (tmp_path / name).write_text(f"carrier\n{name}\n")
+    cluster = Cluster(finished=True)
+    await live(tmp_path, cluster, a_trigger(pattern=repr(pattern)))
+    assert set(names(tmp_path)) == files - {loaded} | {f"done/{loaded}"}
+    assert len(cluster.executions) == 1
+
+
+@pytest.mark.parametrize("per", ["event", "document"])
+@pytest.mark.parametrize(
+    "body",
+    [
+        '{"error":"token expired"}\n',
+        '{\n  "error": "token expired"\n}',
+        "<!DOCTYPE html>\n<title>502</title>\n",
+        "<Error>\n<Code>AccessDenied</Code>\n</Error>\n",
+    ],
+)
+async def test_an_error_body_is_no_table(tmp_path: Path, body: str, per: str) -> None:
+    (tmp_path / "flights-1.csv").write_text(body)
+    (tmp_path / "flights-2.csv").write_text("<TICKER>,[day]\nA,x\n")
+    cluster = Cluster(finished=True)
+    await live(tmp_path, cluster, a_trigger(per=per))
+    assert names(tmp_path) == ["done/flights-2.csv", "failed/flights-1.csv"]
+    assert len(cluster.executions) == 1

@@ -298,7 +298,7 @@ class FileTrigger(CoreCapabilities, ABC):
         taken, in_progress = 0, watch.in_progress
         names = {file.name for file in in_progress.values()}
         stable = watch.scanner.stable_files(
-            files, self.matches, now_ms=listed_ms, by_age=self._by_age
+            files, self._is_watched, now_ms=listed_ms, by_age=self._by_age
         )
         is_in_turn = partial(_is_in_turn, watch)
         due = (file for file in takewhile(is_in_turn, stable) if _is_due(file, in_progress, names))
@@ -325,7 +325,7 @@ class FileTrigger(CoreCapabilities, ABC):
         """Return the first records of the file that would be read next, and leave it in place."""
         folder = self.folder(client)
         files = FolderScanner(folder, 0).stable_files(
-            await folder.files(), self.matches, now_ms=0, by_age=self._by_age
+            await folder.files(), self._is_watched, now_ms=0, by_age=self._by_age
         )
         if not files:
             raise no_sample(f"no file in the folder matches {self._pattern}: put one there first")
@@ -456,6 +456,9 @@ class FileTrigger(CoreCapabilities, ABC):
     def matches(self, name: str) -> bool:
         """Return whether a file name matches the pattern."""
         return fnmatch.fnmatchcase(self.paths.comparable(name), self._pattern)
+
+    def _is_watched(self, name: str) -> bool:
+        return self.matches(name) and not unfinished_files.is_temporary(name, self._pattern)
 
     def _group(self, context: TriggerContext, digest: str) -> str:
         return f"{context.environment}/{context.process}/{digest}"

@@ -2,6 +2,7 @@
 
 import asyncio
 import errno
+import re
 import zlib
 from collections.abc import Iterable
 from contextlib import suppress
@@ -19,6 +20,9 @@ _BLOCK_BYTES: Final = 512
 _LINE_FORMATS: Final = frozenset({"csv", "json_lines", "fixed_width", "hl7"})
 _MAY_BE_EMPTY: Final = frozenset({"text", "bytes"})
 _COLUMNS_MAX: Final = 4
+_TEMPORARY: Final = re.compile(
+    r"^~\$|\.(?:(?:file)?part|partial|(?:cr|op)?download|te?mp|uploading|_copying_)$", re.IGNORECASE
+)
 
 
 @runtime_checkable
@@ -28,6 +32,11 @@ class ShowsWriters(Protocol):
     async def has_writer(self, name: str) -> bool:
         """Return True if a program is known to have the file open for writing."""
         ...
+
+
+def is_temporary(name: str, pattern: str) -> bool:
+    """Return whether a name marks a running upload or a lock, and `pattern` does not ask for it."""
+    return any(mark.lower() not in pattern.lower() for mark in _TEMPORARY.findall(name))
 
 
 async def has_writer(scanner: FolderScanner, file: StableFile, now_ms: int) -> bool:
