@@ -305,6 +305,7 @@ class MockHttpClient:
     treat_503_as_definite = False
     refused_if = None
     sends_password = False
+    skips_probes = True
     base_url = "https://rehearsal.invalid"
 
     def __init__(self, take: Callable[[], Any]) -> None:

@@ -96,7 +96,7 @@ class Write(ApiStep):
     )
 
     async def perform(self, client: JsonApi, request: Request, call: CallContext) -> Reply:
-        """Return the response's body. A malformed or oversized one does not fail the write."""
+        """Return the response's body. Of the unusable ones, only a web page fails the write."""
         try:
             response = await client.fetch(request, call, needs_body=False)
         except StepError as error:

@@ -12,6 +12,7 @@ import hashlib
 import re
 from collections.abc import Mapping
 from dataclasses import asdict, replace
+from http import HTTPStatus
 from typing import Any, Final
 from urllib.parse import parse_qsl, unquote, urldefrag, urljoin, urlsplit
 
@@ -30,6 +31,7 @@ from molecule.component.failed_records import BAD_RECORD
 from molecule.component.spec import Field
 from molecule.connector_base.http import incremental
 from molecule.connector_base.http.foreign_urls import origin
+from molecule.connector_base.http.lists import probes
 from molecule.connector_base.http.lists.completeness import (
     Certainty,
     Page,
@@ -37,6 +39,7 @@ from molecule.connector_base.http.lists.completeness import (
     Rules,
     Sign,
     fingerprints,
+    incomplete_list,
 )
 from molecule.connector_base.http.lists.evidence import Evidence, count_of, is_positional
 from molecule.connector_base.http.lists.statements import with_position
@@ -55,7 +58,10 @@ from molecule.connector_base.http.responses.error_responses import (
     summarize,
 )
 from molecule.connector_base.http.responses.protocol_errors import Refusal
-from molecule.connector_base.http.responses.response_bodies import parse_body_async
+from molecule.connector_base.http.responses.response_bodies import (
+    format_by_content,
+    parse_body_async,
+)
 from molecule.connector_base.support import saved_cursors
 from molecule.connector_base.support.cursor_values import NUMBER
 from molecule.expression.expression import NOTHING, Expression, data_error, format_value
@@ -78,6 +84,9 @@ _FIELD_PATH: Final = re.compile(r"\w+(?:\.\w+)+")
 _NAME: Final = r"(?:[^\W\d]\w*|`[^`]+`)"
 _FIELD: Final = re.compile(rf"(?!(?:true|false|null)$){_NAME}(?:\.{_NAME})*")
 _PAST_THE_END: Final = (400, 404, 416)
+_NO_LIST: Final = (ErrorClass.PERMANENT, ErrorClass.LIMIT)
+_NO_POSITION: Final = ("0", "-1")
+"""The cursors that some APIs return on the last page, and that lead to the first one."""
 _ERROR_KEYS: Final = ("error", "errors")
 _Page = dict[str, Any]
 """The request for one page, with the `pages`, `items`, `bytes` and other `progress` before it."""
@@ -161,6 +170,15 @@ FIELDS: Final = {
         minimum=1,
         maximum=_PAGES_MAX,
     ),
+    "end_status": replace(
+        Field.integer(
+            "With `by: page` or `by: offset`: the status, such as 404, with which the API refuses "
+            "the page after its last one.",
+            minimum=400,
+            maximum=499,
+        ),
+        required=False,
+    ).added_in("0.9.0"),
     **incremental.FIELDS,
     "schema": Field.schema(
         "Schema of one item, which gives its fields their types and order. An item that "
@@ -196,6 +214,9 @@ class BasePaginate(CoreCapabilities, NormalizesRequests):
         if self.record_schema is not None:
             self.output_shape = self.record_schema.shape
         self._pages_max = config.integer("pages_max")
+        self._end_status = config.anything("end_status") if "end_status" in config else None
+        if self._end_status and not self._paging.rules.is_counted:
+            raise InvalidConfig("end_status: needs `by: page` or `by: offset`")
         if (
             self._paging.by not in ("link", "next")
             and self.cursor
@@ -268,29 +289,27 @@ class BasePaginate(CoreCapabilities, NormalizesRequests):
     ) -> Reply:
         page = request.body
         names = Names(now_ms=page["now_ms"])
-        sent = page
-        if "value" in page:
-            content, headers = self._encoder.encode(page["value"], page["headers"])
-            sent = {**page, "content": content, "headers": headers}
-        request = Request(request.target, sent)
+        request = self._encoded(request)
         counts = {name: page.get(name, 0) for name in ("pages", "items")}
         progress = self._progress(page.get("progress", {}) | counts)
+        if "probes" in page:
+            await self._probe(client, page, progress, call)
+            reply = await self._reply([], {}, progress, call=call, load=load)
+            return _before_probes(reply, page, page["probes"][1:])
         try:
             response = await self._fetch_page(client, request, call)
         except StepError as error:
-            # Some APIs refuse a request for the page after the last one.
-            is_over = self._paging.rules.is_counted and progress.is_end_announced
-            if not is_over or error.facts.get("status") not in _PAST_THE_END:
-                raise
+            self._require_end(error, progress)
             progress.finish(self._paging.rules).check()
-            return await self._reply([], {}, progress, call=call, load=load)
+            reply = await self._reply([], {}, progress, call=call, load=load)
+            return self._ended(client, reply, page, progress)
         _, response_headers, received = response
         size = page.get("bytes", 0) + len(received)
         if size > _BYTES_MAX and not call.takes_long_lists:
             raise _limit_error(
                 f"the pages total more than {_BYTES_MAX} bytes", "response_bytes_max"
             )
-        body = await parse_body_async(received, response_headers)
+        body = await parse_body_async(received, response_headers, format_by_content(received))
         await self._errors.check(client, request, response, body)
         web_pages.refuse(received)
         items = await self._paging.extract_items(body, names)
@@ -302,21 +321,33 @@ class BasePaginate(CoreCapabilities, NormalizesRequests):
         facts, following = await self._paging.inspect(
             client, page, response_headers, body=body, names=names, items=items, progress=progress
         )
-        rules = self._paging.rules
+        rules, keys = self._paging.rules, fingerprints(items)
+        start = page.get("start") if "pages" in page else _start_of(items, following, rules)
+        if start and page.get("may_restart") and _restarts(start, items, following):
+            progress.finish(rules).check()
+            return await self._reply([], {}, progress, call=call, load=load)
+        page = {**page, "start": start}
         is_checked = rules.deletes or rules.has_declared_total or facts.total is not None
         facts = replace(
             facts,
-            keys=fingerprints(items),
+            keys=keys,
             items=items if is_checked else None,
             notes=facts.notes if self._errors.detects else {},
             is_positional="previous" in page and is_positional(page["path"]),
         )
         verdict = progress.advance(facts, rules, may_probe=progress.pages + 1 < self._pages_max)
         verdict.check()
+        if verdict.continues and rules.is_counted and items == [{}] and self._paging.items:
+            raise data_error(
+                f"items: page {progress.pages} has an empty object instead of a list; if the items "
+                f"are keyed by their IDs, set `items: $list({self._paging.items.source}.*)`",
+                field="items",
+            )
         items = progress.without_repeats(items[verdict.repeats :])
         reply = await self._reply(items, response_headers, progress, call=call, load=load)
         if not verdict.continues:
-            return reply
+            progress.is_end_announced |= facts.is_stopped
+            return self._ended(client, reply, page, progress)
         if progress.pages >= self._pages_max:
             raise _limit_error(
                 f"the list has more than {self._pages_max} pages (pages_max)", "pages_max"
@@ -327,10 +358,66 @@ class BasePaginate(CoreCapabilities, NormalizesRequests):
             following = {**page, "path": page["previous"]}
         else:
             following = {**following, "previous": page["path"]}
-        state = asdict(progress)
-        counts = {name: state.pop(name) for name in counts}
-        following = {**following, **counts, "bytes": size, "progress": state}
+        following |= {**_state_of(progress), "bytes": size, "start": start}
         return replace(reply, next_request=_request_for(following))
+
+    def _encoded(self, request: Request) -> Request:
+        page = request.body
+        if "value" not in page:
+            return request
+        content, headers = self._encoder.encode(page["value"], page["headers"])
+        return Request(request.target, {**page, "content": content, "headers": headers})
+
+    def _require_end(self, error: StepError, progress: Progress) -> None:
+        """Raise `error`, unless the API has only refused the page after its last one."""
+        status = error.facts.get("status")
+        if not (self._paging.rules.is_counted and progress.pages):
+            raise error
+        is_usual = status in _PAST_THE_END
+        # A server that limits how deep a list can be read answers 400.
+        is_after_short = is_usual and status != HTTPStatus.BAD_REQUEST and progress.has_short_end
+        is_declared = status is not None and status == self._end_status
+        if is_declared or is_after_short or (is_usual and progress.is_end_announced):
+            return
+        if is_usual:
+            error.message += (
+                "; if the API refuses the page after its last one like this, set `more`, or "
+                f"`end_status: {status}` in `http.paginate`"
+            )
+        raise error
+
+    def _ended(self, client: HttpSender, reply: Reply, page: _Page, progress: Progress) -> Reply:
+        """Return the reply for the last page, followed by the probes that the list needs."""
+        paging = self._paging
+        planned = probes.plan(progress, paging.rules, assumes_first=paging.assumes_first)
+        # The responses of a test case, and those that a draft pins for one, are only the pages.
+        if not planned or not page.get("start") or getattr(client, "skips_probes", False):
+            return reply
+        after_end = paging.at(page, progress.pages, progress.offset) | _state_of(progress)
+        return _before_probes(reply, after_end, list(map(list, planned)))
+
+    async def _probe(
+        self, client: HttpSender, page: _Page, progress: Progress, call: CallContext
+    ) -> None:
+        """Raise `StepError` if the next probe finds items that the list lacks."""
+        position, problem = page["probes"][0]
+        request = self._encoded(_request_for(self._paging.at(page, position, position)))
+        try:
+            _, headers, content = await self._fetch_page(client, request, call)
+        except StepError as error:
+            status = error.facts.get("status")
+            # Page 0 often gives 500, because its offset is negative, and sometimes all items.
+            is_refused = error.error_class in _NO_LIST and status != HTTPStatus.UNAUTHORIZED
+            if is_refused or status == HTTPStatus.INTERNAL_SERVER_ERROR:
+                return
+            raise
+        try:
+            body = await parse_body_async(content, headers, format_by_content(content))
+            items = await self._paging.extract_items(body, Names(now_ms=page["now_ms"]))
+        except StepError:
+            return  # The body is the API's way to refuse the position.
+        if probes.finds_others(items or [], page["start"]["items"], progress):
+            raise incomplete_list(problem)
 
     def _progress(self, state: Mapping[str, Any]) -> Progress:
         return Progress.restore(state)
@@ -414,7 +501,7 @@ class PageRules:
         self._assumes_link = config.is_omitted("by") and not (
             self._more or self.rules.has_declared_total
         )
-        self._assumes_first = self.by == "page" and not config.has("first")
+        self.assumes_first = self.by == "page" and not config.has("first")
         self._skips_pages = self.by == "page" and self._first > 1
         """Whether the list starts after an unknown number of items, so that no total applies."""
 
@@ -474,6 +561,8 @@ class PageRules:
         if flag is None and pages is not None:
             flag, wording = progress.pages + 1 < pages, f"the list has {pages} pages"
             flag = None if flag and self.rules.ignores_totals else flag
+        if flag is None and not self.rules.ignores_totals and (cut := evidence.truncation()):
+            flag, wording = True, cut
         if flag is None and not (self.rules.is_counted or progress.pages):
             name = evidence.next_field()
             flag, wording = (True, f"`{name}` has a value") if name else (None, "")
@@ -499,9 +588,13 @@ class PageRules:
             is_marked_last=flag is False and sign is None,
             total=await self._stated_total(body, names, evidence, items, progress),
             page_count=pages,
+            omission=evidence.omission(),
             notes=evidence.notes(is_only_page=not (items or progress.items)),
-            earlier=evidence.earlier_page() if self._assumes_first and not progress.pages else None,
+            earlier=evidence.earlier_page() if self.assumes_first and not progress.pages else None,
         )
+        if following is not None and self.by == "cursor":
+            is_open = evidence.flag()[0] or (sign and sign.certainty is Certainty.CERTAIN)
+            following["may_restart"] = not is_open and str(position) in _NO_POSITION
         return facts, following
 
     async def _declared_more(self, body: Any, names: Names) -> bool | None:
@@ -565,6 +658,35 @@ class PageRules:
         for name in self.parameter.split("."):
             value = value.get(name) if isinstance(value, dict) else None
         return value
+
+
+def _start_of(items: list[Any], following: _Page | None, rules: Rules) -> dict[str, str]:
+    """Return the digests by which a later response is recognized as the first page."""
+    start = {"items": probes.opening(items)} if rules.deletes or following else {}
+    if following and not following.get("may_restart"):
+        start["next"] = _position_of(following)
+    return start
+
+
+def _position_of(page: _Page) -> str:
+    return hashlib.sha256(payload.encode_value([page["path"], page.get("value")])).hexdigest()
+
+
+def _restarts(start: Mapping[str, str], items: list[Any], following: _Page | None) -> bool:
+    """Return whether a page is the first one again."""
+    has_same_next = following is not None and _position_of(following) == start.get("next")
+    return has_same_next or (bool(items) and probes.opening(items) == start["items"])
+
+
+def _state_of(progress: Progress) -> _Page:
+    state = asdict(progress)
+    return {"pages": state.pop("pages"), "items": state.pop("items"), "progress": state}
+
+
+def _before_probes(reply: Reply, page: _Page, pending: list[Any]) -> Reply:
+    """Give each probe a call of its own, so that the rate limit and the retries apply to it."""
+    following = _request_for({**page, "probes": pending}) if pending else None
+    return replace(reply, next_request=following)
 
 
 def _is_field(expression: Expression) -> bool:

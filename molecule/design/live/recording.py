@@ -88,6 +88,8 @@ class _FirstValues(ListBuilder, KeepsFileRows):
 class _RecordingClient:
     """Passes requests to an HTTP client, and keeps the responses."""
 
+    skips_probes = True
+
     def __init__(self, client: Any, responses: list[tuple[int, Mapping[str, str], bytes]]) -> None:
         self._client, self._responses = client, responses
 

@@ -24,6 +24,7 @@ FIELDS: Final[dict[tuple[str, str], int]] = {
     ("ftp.watch", "if_duplicate=auto"): 13,
     ("ftp.write", "if_incomplete"): 13,
     ("http.listen", "dedup=none"): 13,
+    ("http.paginate", "end_status"): 13,
     ("http.request", "atomic"): 13,
     ("hubspot.upsert", "partial"): 13,
     ("iceberg.write", "if_empty"): 13,

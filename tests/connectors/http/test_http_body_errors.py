@@ -1,7 +1,10 @@
 """Refusals with a success status, through the client that `process test` uses."""
 
+import asyncio
+
 import pytest
 
+from molecule.component.paging import perform_all
 from molecule.config import Limits
 from molecule.definition.process.parser import parse_process
 from molecule.model.effect import ErrorClass
@@ -208,3 +211,81 @@ async def test_a_detected_error_neither_decides_a_verify_nor_ends_a_list():
     paging = {"method": "POST", "body": QUERY, "items": "data.edges"}
     error = await error_of(pages(ERRORS | {"data": {"edges": []}}, **paging))
     assert error.error_code == "graphql_error"
+
+
+def envelope(content):
+    namespace = "http://schemas.xmlsoap.org/soap/envelope/"
+    return f'<s:Envelope xmlns:s="{namespace}"><s:Body>{content}</s:Body></s:Envelope>'
+
+
+def fault(code):
+    reason = "<faultstring>No stock</faultstring>"
+    return envelope(f"<s:Fault><faultcode>s:{code}</faultcode>{reason}</s:Fault>")
+
+
+RPC_FAULT = (
+    "<methodResponse><fault><value><struct><member><name>faultString</name>"
+    "<value>No stock</value></member></struct></value></fault></methodResponse>"
+)
+XML = {"headers": {"Content-Type": "text/xml"}}
+FORM = {"headers": {"Content-Type": "application/x-www-form-urlencoded"}}
+THANKS = "<!DOCTYPE html><html><title>Thanks</title></html>"
+SIGN_IN = "<html><form><input type=password></form></html>"
+
+
+@pytest.mark.parametrize(
+    ("sent", "body", "fields", "code"),
+    [
+        ({}, fault("Client"), {}, "error_in_body"),
+        ({}, fault("Client"), {"method": "GET"}, "error_in_body"),
+        ({}, fault("Client"), {"error_if": "$contains($, 'denied')"}, "error_in_body"),
+        ({}, fault("Server.Busy"), {}, "partly_refused"),
+        ("<a><b/></a>", fault("Client"), XML, "error_in_body"),
+        ("<a><b>1</b><b>2</b></a>", fault("Client"), XML, "partly_refused"),
+        ({}, RPC_FAULT, {}, "error_in_body"),
+        ({}, "<Error><Message>No stock</Message></Error>", {}, "error_in_body"),
+        ({}, "<r><success>false</success><message>No stock</message></r>", {}, "error_in_body"),
+        ({}, '<rsp stat="fail" msg="No stock"/>', {}, "error_in_body"),
+    ],
+)
+async def test_an_error_in_xml_is_a_refusal(sent, body, fields, code):
+    error = await error_of(post(sent, body, **fields))
+    assert (error.error_class, error.error_code) == (ErrorClass.PERMANENT, code)
+    assert "No stock" in error.message
+
+
+@pytest.mark.parametrize(
+    ("body", "fields"),
+    [(THANKS, {}), (THANKS, {"method": "DELETE"}), (THANKS, DECLARED), (SIGN_IN, FORM)],
+)
+async def test_a_web_page_does_not_confirm_a_write(body, fields):
+    error = await error_of(post({"a": 1}, body, **fields))
+    assert error.error_class is ErrorClass.TRANSIENT_UNKNOWN
+    assert "`detect_errors: false`" in error.message
+
+
+@pytest.mark.parametrize(
+    ("sent", "body", "fields"),
+    [
+        ({}, envelope("<Report><Fault>Pump 3</Fault></Report>"), {}),
+        ({}, fault("Client"), {"detect_errors": False}),
+        ({}, "<r><success>true</success><errors/><failed>0</failed></r>", {}),
+        ({}, "<errors/>", {}),
+        ({}, "<ok", {}),
+        ("<job><status>failed</status></job>", "<job><status>failed</status></job>", XML),
+        ({}, SIGN_IN, {"method": "GET"}),
+        ({"a": 1}, THANKS, FORM),
+        ({}, THANKS, {"headers": {"Accept": "text/html"}}),
+        ({}, THANKS, {"detect_errors": False}),
+    ],
+)
+async def test_other_markup_is_a_result(sent, body, fields):
+    assert (await post(sent, body, **fields)).values == (body,)
+
+
+async def test_a_test_case_needs_no_responses_for_probes():
+    step = a_step("{type: http.paginate, connection: c, by: page}").component
+    step.require_whole_list()
+    request = step.prepare(a_document({}), a_context())
+    reply = await perform_all(step, mock([{"id": 1}], []), request, a_call(), asyncio.sleep)
+    assert reply.values == ({"id": 1},)

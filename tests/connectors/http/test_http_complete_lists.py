@@ -1,12 +1,15 @@
 """A paged list is complete, or its step fails."""
 
+import asyncio
 import json
 import random
 import re
+from contextlib import nullcontext
 
 import pytest
 import yaml
 
+from molecule.component.paging import perform_all
 from molecule.model.errors import StepError
 from molecule.sdk import testing
 from tests.fakes.scripted_http import run, serving
@@ -194,3 +197,106 @@ async def test_a_checkpoint_resumes_with_fields_that_are_no_longer_read(api):
     assert list((await step.perform(api.client, request, testing.make_call())).values) == rows(
         10, 10
     )
+
+
+@pytest.mark.parametrize(
+    ("around", "problem"),
+    [
+        ({"recordsTotal": "25"}, "only 10 of 25"),
+        ({"recordsTotal": 90, "recordsFiltered": 25}, "only 10 of 25"),
+        ({"hits": {"total": {"value": 25, "relation": "eq"}}}, "only 10 of 25"),
+        ({"meta": {"total-entries": 25}}, "only 10 of 25"),
+        ({"incomplete_results": True}, "left items out .*`incomplete_results` is true"),
+        ({"timed_out": True}, "left items out"),
+        ({"page": 2}, "`page` is 2.*`first: 0`"),
+        ({"meta": {"first_page": 0}}, "`first: 0`"),
+    ],
+)
+async def test_a_sign_of_missing_items_fails(api, around, problem):
+    api.answer = lambda request, _: {"items": rows(10 * (request.query["page"] == "1")), **around}
+    with pytest.raises(StepError, match=problem):
+        await read(api, by="page")
+    assert await read(api, by="page", first=1, total="false") == rows(10)
+
+
+async def test_a_total_before_the_filter_is_no_sign(api):
+    api.respond({"items": rows(3), "recordsTotal": 90, "recordsFiltered": 3, "timed_out": False})
+    assert await read(api) == rows(3)
+
+
+@pytest.mark.parametrize("around", [{"continuation": "abc"}, {"IsTruncated": True}])
+async def test_an_unused_continuation_fails(api, around):
+    api.respond({"items": rows(10), **around})
+    with pytest.raises(StepError, match="names no next page"):
+        await read(api, **TYPO)
+
+
+async def test_a_404_ends_the_list_after_a_short_page_or_if_it_is_declared(api):
+    async def read_pages(*sizes, **fields):
+        for number, size in enumerate(sizes):
+            api.respond({"items": rows(size, 10 * number)})
+        api.respond({"detail": "Invalid page."}, 404)
+        return await read(api, by="page", **fields)
+
+    assert await read_pages(10, 5) == rows(15)
+    assert await read_pages(10, 10, end_status=404) == rows(20)
+    with pytest.raises(StepError) as raised:
+        await read_pages(10, 10)
+    assert "`end_status: 404`" in raised.value.message
+    with pytest.raises(StepError, match="404"):
+        await read_pages(end_status=404)
+
+
+async def test_json_is_read_whatever_its_content_type(api):
+    api.respond({"items": rows(3), "has_more": False}, kind="text/plain")
+    assert await read(api) == rows(3)
+
+
+@pytest.mark.parametrize("count", [0, 7, 25])
+@pytest.mark.parametrize("end", [0, "0", -1])
+async def test_a_cursor_that_leads_to_the_start_ends_the_list(api, count, end):
+    def answer(request, _body):
+        at = max(int(request.query.get("page", 0)), 0)
+        return {"items": rows(count)[at : at + 10], "next": at + 10 if at + 10 < count else end}
+
+    api.answer = answer
+    assert await read(api, by="cursor", next="next") == rows(count)
+
+
+async def test_a_cursor_of_zero_can_lead_to_further_items(api):
+    api.respond({"items": rows(3, -2), "next": 0})
+    api.respond({"items": rows(3, 1), "next": None})
+    assert await read(api, by="cursor", next="next") == rows(6, -2)
+
+
+@pytest.mark.parametrize("cursor", ["same", 0])
+async def test_an_empty_page_ends_a_list_with_a_constant_cursor(api, cursor):
+    for items in (rows(10), rows(5, 10), []):
+        api.respond({"items": items, "next": cursor})
+    assert await read(api, by="cursor", next="next") == rows(15)
+
+
+async def test_items_that_are_keyed_by_id_name_their_expression(api):
+    def answer(request, _body):
+        return {"items": {str(one["id"]): one for one in rows(3) if request.query["page"] == "1"}}
+
+    api.answer = answer
+    with pytest.raises(StepError, match=re.escape("`items: $list(items.*)`")):
+        await read(api, by="page")
+    assert await read(api, by="page", items="$list(items.*)") == rows(3)
+
+
+@pytest.mark.parametrize(("status", "fails"), [(400, False), (500, False), (503, True)])
+async def test_a_refused_probe_confirms_the_list_but_an_outage_does_not(api, status, fails):
+    step = testing.make_step(
+        "{type: http.paginate, connection: api, by: page, path: /, items: items}"
+    ).component
+    step.require_whole_list()
+    api.respond({"items": rows(3), "has_more": False})
+    api.respond({"items": [], "has_more": False})
+    api.respond({}, status)
+    request = step.prepare(testing.make_document({}), testing.make_context())
+    reading = perform_all(step, api.client, request, testing.make_call(), asyncio.sleep)
+    with pytest.raises(StepError, match="503") if fails else nullcontext():
+        assert list((await reading).values) == rows(3)
+    assert [one.query["page"] for one in api.requests] == ["1", "2", "0"]

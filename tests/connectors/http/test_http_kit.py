@@ -185,7 +185,7 @@ async def test_a_path_needs_its_slash(api):
     assert "must start with /" in error.message
 
 
-@pytest.mark.parametrize(("text", "result"), [("<html>", "<html>"), ("1" * 1001, None)], ids="ab")
+@pytest.mark.parametrize(("text", "result"), [("Saved", "Saved"), ("1" * 1001, None)], ids="ab")
 async def test_an_unusable_response_fails_a_read_but_not_a_write(api, text, result):
     api.responses = [json(A), web.Response(text=text), web.Response(text=text)]
     read = make_operation(http.Read, GET)
@@ -193,6 +193,12 @@ async def test_an_unusable_response_fails_a_read_but_not_a_write(api, text, resu
     await failure(api.run(read))
     write = make_operation(http.Write, http.api_request("POST", "/t", body=A))
     assert (await api.run(write)).values == (result,)
+
+
+async def test_a_web_page_leaves_a_write_in_doubt(api):
+    api.responses = [web.Response(text="<html>")]
+    write = make_operation(http.Write, http.api_request("POST", "/t", body=A))
+    assert (await failure(api.run(write))).error_class is sdk.ErrorClass.TRANSIENT_UNKNOWN
 
 
 async def test_only_a_repeated_delete_accepts_404(api):

@@ -61,6 +61,7 @@ def ends_with(count, **around):
     return lambda n: page(n, count) if 10 * (n - 1) < count else page(n, count, **around)
 
 
+GAP = listed(range(10), [], range(10, 25))
 UNSTABLE = listed(range(10), range(10, 20), [*range(21, 30), 5], total=30)
 
 
@@ -82,6 +83,13 @@ UNSTABLE = listed(range(10), range(10, 20), [*range(21, 30), 5], total=30)
         (listed(range(10), [], range(20, 30), last_page=3, total=30), {}, "only 2 of 3 pages"),
         (UNSTABLE, {}, "on more than one page"),
         (ends_with(20, status="busy"), {}, "only this page has `status`"),
+        (lambda n: page(n + 1, 25), {}, "page 0 has items.*`first: 0`"),
+        (lambda n: page(n + 1, 5), {}, "page 0 has items"),
+        (lambda n: page(n + 1, 25, has_more=n < 2), {"more": "has_more"}, "page 0 has items"),
+        (GAP, {}, "page 2 is empty, but the next one has items.*`more: true`"),
+        (lambda at: GAP(at // 10 + 1), {"by": "offset"}, "page 2 is empty"),
+        (lambda at: page(at + 1, 25), {"by": "offset"}, "seems to count pages"),
+        (lambda at: page(at + 1, 250), {"by": "offset"}, "seems to count pages"),
     ],
 )
 async def test_an_incomplete_list_replaces_nothing(copy, answer, fields, problem):
@@ -106,6 +114,13 @@ async def test_an_incomplete_list_replaces_nothing(copy, answer, fields, problem
         (listed([1, 1, 2], [3, 2, 4], total=6), {"total": "total"}, [1, 1, 2, 2, 3, 4]),
         (listed(range(10), [], range(10, 20), last_page=3, total=20), {}, range(20)),
         (listed(range(8), [], range(8, 18), last_page=3), {}, range(18)),
+        (lambda n: page(n + 1, 25), {"first": 0}, range(25)),
+        (GAP, {"more": "true", "total": "false"}, range(25)),
+        (lambda n: page(max(n, 1), 25), {}, range(25)),
+        (lambda n: page(n or 3, 25), {}, range(25)),
+        (lambda n: page(n, 25) if n else {"items": items(range(25))}, {}, range(25)),
+        (lambda n: page(n, 25) if n else {"error": "page must be positive"}, {}, range(25)),
+        (lambda at: {"items": items(range(25)[at : at + 10])}, {"by": "offset"}, range(25)),
     ],
 )
 async def test_a_right_job_still_replaces_its_table(copy, answer, fields, expected):

@@ -71,6 +71,8 @@ class Page:
     """The fields that would announce a failure if only an empty page had them, by a digest."""
     earlier: Sign | None = None
     """Evidence that pages precede this one, although it was requested as the first."""
+    omission: str = ""
+    """How the server says that its result lacks items, as after a search that timed out."""
     is_positional: bool = False
     """Whether a link has selected the page by its position, so that a deletion shifts it."""
 
@@ -184,6 +186,11 @@ class Progress:
         return self.items + self.skipped - self.rewound
 
     @property
+    def has_short_end(self) -> bool:
+        """Whether only the latest page is shorter than the others."""
+        return self.last_size < self.largest_size and not (self.is_filtered or self.empty_pages)
+
+    @property
     def has_total_moved(self) -> bool:
         """Whether the pages have stated different totals."""
         return self.lowest_total != self.highest_total
@@ -253,6 +260,11 @@ class Progress:
 
     def _check_edges(self, page: Page, rules: Rules, *, may_have_failed: bool) -> Verdict:
         """Check that the first page is the start, and that an empty last one is no failure."""
+        if page.omission and not rules.ignores_totals:
+            return Verdict(
+                problem=f"the server has left items out ({page.omission}); read the list again, "
+                "narrow the query, or set `total: false` if a part is enough"
+            )
         if page.earlier is not None:
             return Verdict(
                 problem=f"page 1 is not the first ({page.earlier.description}); set `first: 0`, "
@@ -280,7 +292,8 @@ class Progress:
         if page.is_stopped or (has_all and rules.rereads and rules.is_counted and not page.more):
             return self.finish(rules)
         # A short page is not the last, because a server may cap or filter its pages.
-        if page.has_next and (page.size or not rules.is_counted):
+        is_drained = page.links_to_itself and page.more is None  # A scroll ID stays the same.
+        if page.has_next and (page.size or not (rules.is_counted or is_drained)):
             if rules.rereads and self.empty_pages > _EMPTY_PAGES_MAX:
                 return _repeating(rules)
             return Verdict(continues=True)

@@ -16,6 +16,18 @@ _FURTHER_ENVELOPES: Final = ("pageInfo", "page_info", "page", "response_metadata
 _TOTALS: Final = ("totalcount", "totalelements", "totalitems", "totalresults", "@odata.count")
 _VAGUE_TOTALS: Final = ("total", "count")
 """Some APIs give these names to the size of the page."""
+_RARE_TOTALS: Final = re.compile(
+    r"i?total(records?|rows?|hits|entries|matches|objects|items?|results?)(count)?|"
+    r"(records?|rows|items|results)total|numfound|nbhits|hitstotal"
+)
+_FILTERED_TOTALS: Final = ("recordsfiltered", "itotaldisplayrecords", "filteredcount")
+"""With one of these, the other total also counts the items that the query leaves out."""
+_INCOMPLETE: Final = re.compile(
+    r"(is)?(incomplete(results?|search)|partialresults?|timedout|terminatedearly)"
+)
+_TRUNCATED: Final = ("truncated", "istruncated")
+_PAGE_NUMBER: Final = re.compile(r"(current)?page(number|no)?")
+_FIRST_LINK: Final = re.compile(r"""page\w*=0(?:&[^>]*)?>\s*;\s*rel="?first""", re.IGNORECASE)
 _MORE: Final = re.compile(r"has(more|next).*|more(records|results)?")
 _LAST: Final = re.compile(r"(is)?last(page)?")
 _PAGE_COUNT: Final = re.compile(r"(total|num|nb|numberof)pages|(total|last)page|pagecount")
@@ -23,7 +35,10 @@ _EARLIER: Final = re.compile(r"hasprev(ious)?(page)?")
 _FIRST: Final = re.compile(r"(is)?first(page)?")
 _FAILURE: Final = re.compile(r"err(ors?)?(code|msg|message|description)?|fault|failure|exception")
 _POSITIONAL: Final = re.compile(r"[?&][^=&]*(page|offset|skip|start)[^=&]*=\d+(&|$)", re.IGNORECASE)
-_NEXT: Final = re.compile(r"(@odata\.)?next(page|records)?(cursor|token|link|url)?")
+_NEXT: Final = re.compile(
+    r"(@odata\.)?next(page|records)?(cursor|token|link|ur[il]|marker|key)?|"
+    r"(next)?continuation(token)?|lastevaluatedkey"
+)
 _STATUS_CODES: Final = ("code", "status", "statuscode")
 _ERROR_STATUSES: Final = (401, 403, 408, 429, 500, 502, 503, 504)
 """Some APIs answer 400 or 404 after the last page."""
@@ -44,18 +59,22 @@ class Evidence:
                 # Inside a record, `total` is more often an amount of money.
                 is_record = bool(parent) or envelope in _FURTHER_ENVELOPES
                 for name, value in _fields_at(body, place).items():
-                    plain = str(name).lower().replace("_", "")
+                    plain = str(name).lower().replace("_", "").replace("-", "")
                     if not (is_record and plain in _VAGUE_TOTALS):
                         self._fields[plain] = (".".join((*place, str(name))), value)
+        if (hits := _fields_at(body, ("hits",)).get("total")) is not None:
+            count = hits.get("value") if isinstance(hits, dict) else hits
+            self._fields["hitstotal"] = ("hits.total", count)
 
-    def total(self, page_size: int) -> int | None:
+    def total(self, page_size: int, *, may_be_money: bool = False) -> int | None:
         """Return the number of items on all pages, if the page states it."""
         stated: list[Any] = [
             self._headers.get(name, "").rpartition("/")[2] for name in _TOTAL_HEADERS
         ]
         stated += map(self._value, _TOTALS)
         is_last = "next" in self._fields and not self._value("next")
-        vague = (count_of(self._value(name)) for name in _VAGUE_TOTALS)
+        names = (*self._rare_totals(), *(() if may_be_money and not is_last else _VAGUE_TOTALS))
+        vague = (count_of(self._value(name)) for name in names)
         stated += [one for one in vague if one and (one > page_size or is_last)]
         return _first_count(stated)
 
@@ -74,7 +93,22 @@ class Evidence:
         for plain, (name, value) in self._fields.items():
             if isinstance(value, bool) and (_EARLIER if value else _FIRST).fullmatch(plain):
                 return Sign(f"`{name}` is {str(value).lower()}", Certainty.LIKELY)
+            number = count_of(value)
+            if (_PAGE_NUMBER.fullmatch(plain) and number == 2) or (plain, number) == (
+                "firstpage",
+                0,
+            ):
+                return Sign(f"`{name}` is {number}", Certainty.LIKELY)
+        if _FIRST_LINK.search(self._headers.get("link", "")):
+            return Sign("the `Link` header names page 0 as the first", Certainty.LIKELY)
         return None
+
+    def omission(self) -> str:
+        """Return the wording of a field by which the server admits to leaving items out, or ""."""
+        for plain, (name, value) in self._fields.items():
+            if value is True and _INCOMPLETE.fullmatch(plain):
+                return f"`{name}` is true"
+        return ""
 
     def notes(self, *, is_only_page: bool) -> dict[int, Sign]:
         """Return the fields that may describe a failure, by a digest that other pages can share."""
@@ -103,6 +137,11 @@ class Evidence:
                 return not value, f"`{name}` is {text}"
         return None, ""
 
+    def truncation(self) -> str:
+        """Return the wording of a field that marks the page as cut off, or ""."""
+        marks = (self._fields[plain][0] for plain in _TRUNCATED if self._value(plain) is True)
+        return next((f"`{name}` is true" for name in marks), "")
+
     def next_field(self) -> str:
         """Return the path of a field that seems to hold the next cursor or URL, or ""."""
         fields = self._fields.items()
@@ -128,7 +167,7 @@ class Evidence:
 
     def shows_end(self, size: int) -> bool:
         """Return whether a page that names no further one gives evidence of being the only one."""
-        counts = (count_of(self._value(name)) for name in ("total", *_TOTALS))
+        counts = (count_of(self._value(name)) for name in ("total", *_TOTALS, *self._rare_totals()))
         return (
             "link" in self._headers
             or self.flag()[0] is False
@@ -136,6 +175,10 @@ class Evidence:
             or self.page_count(size) == 1
             or any(map(_NEXT.fullmatch, self._fields))
         )
+
+    def _rare_totals(self) -> list[str]:
+        filtered = [plain for plain in _FILTERED_TOTALS if plain in self._fields]
+        return filtered or list(filter(_RARE_TOTALS.fullmatch, self._fields))
 
     def _value(self, plain: str) -> Any:
         return self._fields.get(plain, ("", None))[1]

@@ -15,7 +15,6 @@ _ONE_ITEM: Final = re.compile(
 )
 _PAGE_SIZE: Final = re.compile(r"(?i)[?&](?:(?:per_?page|page_?size)=(\d+)|limit=(\d{3,}))(?:&|$)")
 """A small `limit` more often asks for the top of a list."""
-_CUT_SHORT: Final = ("truncated", "istruncated", "incompleteresults", "nextrecordsurl")
 _POSITIONS: Final = frozenset(
     {"page", "offset", "skip", "startat", "limit", "perpage", "pagesize", "maxresults"}
 )
@@ -59,7 +58,7 @@ def sign_of_more(
     if _NEXT_LINK.search(headers.get("link", "")):
         return "the `Link` header names a next page"
     if has_more is not None:
-        return wording if has_more else ""
+        return wording if has_more else evidence.omission()
     if next_path:
         value = body
         for name in next_path:
@@ -69,13 +68,13 @@ def sign_of_more(
         return ""  # The totals and links of a record do not describe the list inside it.
     if following := evidence.next_field():
         return f"`{following}` names a next page"
-    if any(fields.get(name) for name in _CUT_SHORT):
+    if evidence.omission() or evidence.truncation():
         return "the response marks the list as incomplete"
     if (pages := evidence.page_count(len(items))) is not None:
         return "" if pages <= (count_of(fields.get("page")) or 1) else f"it has {pages:,} pages"
     # Without a position, a field such as `total` may be an amount of money.
     is_page = not _POSITIONS.isdisjoint(fields)
-    if (total := evidence.total(len(items) if is_page else 2**63)) is not None:
+    if (total := evidence.total(len(items), may_be_money=not is_page)) is not None:
         return f"it has {len(items):,} of {total:,} items" if total > len(items) else ""
     size = _PAGE_SIZE.search(target)
     if size is not None and int(size[1] or size[2]) == len(items):

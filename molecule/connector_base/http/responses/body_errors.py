@@ -10,10 +10,16 @@ from molecule.component.config import Config
 from molecule.component.contract import Request
 from molecule.component.spec import Field
 from molecule.connector_base.http.messages import HttpSender
-from molecule.connector_base.http.responses import bulk_responses, common_errors
+from molecule.connector_base.http.responses import (
+    bulk_responses,
+    common_errors,
+    web_pages,
+    xml_errors,
+)
 from molecule.connector_base.http.responses.common_errors import Forms
 from molecule.connector_base.http.responses.error_responses import (
     BODY_ERROR,
+    check_not_web_page,
     client_status_error,
     summarize,
 )
@@ -49,7 +55,7 @@ FIELDS: Final = {
         of_answer=True,
     ),
     "detect_errors": Field.boolean(
-        "Fail on [GraphQL, JSON-RPC and other common errors]"
+        "Fail on [GraphQL, JSON-RPC, SOAP and other common errors]"
         "(../connectors/http.md#errors-with-a-success-status). "
         "If false, the process must check the body itself.",
         default=True,
@@ -65,6 +71,10 @@ RawResponse = tuple[int, Mapping[str, str], bytes]
 _IF_LIST: Final = (
     "; set `item_results` to fail only the refused items, or `atomic: true` if the API refuses a "
     "list only as a whole"
+)
+_IF_PAGE: Final = (
+    "; if the API confirms with such a page, add `text/html` to the `Accept` header, or set "
+    "`detect_errors: false` in `http.request`"
 )
 _ON_LOOP_BYTES_MAX: Final = 16 * 1024
 _REASON_LENGTH_MAX: Final = 800
@@ -107,26 +117,40 @@ class BodyCheck:
         forms: Forms = Forms.NONE,
     ) -> None:
         """Raise the error that a response reports. `body` is the content as the step read it."""
-        content = response[2]
+        status, _, content = response
+        is_write = forms in (Forms.OF_WRITE, Forms.FLAGS)
         if self.error_if is not None or self.in_verify or not self.detects:
             forms = Forms.NONE
-        if not (
+        if (
             self.is_declared
             or (self.detects and may_report_error(content))
             or common_errors.may_have_error(forms, content, body)
         ):
-            return
-        if len(content) > _ON_LOOP_BYTES_MAX:
-            await asyncio.to_thread(self._check, client, request, response, body, forms)
-        else:
-            self._check(client, request, response, body, forms)
+            if len(content) > _ON_LOOP_BYTES_MAX:
+                await asyncio.to_thread(self._check, client, request, response, body, forms)
+            else:
+                self._check(client, request, response, body, forms)
+        if self.detects and not self.in_verify and xml_errors.is_xml(content):
+            if refusal := xml_errors.find_fault(content, is_write=is_write):
+                refusal = self._for_list(refusal, request, status, body) if is_write else refusal
+                raise refusal_error(client, request, response, refusal)
+            if is_write and not web_pages.is_expected(request.body.get("headers", {}), content):
+                try:
+                    check_not_web_page(request.target, status, content)
+                except StepError as error:
+                    error.message += _IF_PAGE
+                    raise
 
     def _check(
         self, client: HttpSender, request: Request, response: RawResponse, body: Any, forms: Forms
     ) -> None:
         status, headers, content = response
         if isinstance(body, str | bytes):
+            is_judged = forms is Forms.OF_WRITE and not web_pages.is_web_page(content)
+            fields = xml_errors.as_fields(content) if is_judged else None
             body = parse_body(content, headers, strict=False, format_="json")
+        else:
+            fields = None
         refusal = find_refusal(client.base_url, request.body, body) if self.detects else None
         if self.in_verify and refusal and not refusal.is_inconclusive:
             refusal = None  # The conditions of `verify` may depend on a "not found" error.
@@ -134,22 +158,26 @@ class BodyCheck:
             if not (refusal and refusal.is_partial) and evaluate(self.retry_if, body):
                 refusal = Refusal(BODY_ERROR, self._reason(body), is_transient=True)
             elif refusal is None:
-                refusal = self._find(request, status, body, forms)
+                refusal = self._find(request, status, body, forms, fields or body)
         except StepError as error:
             if refusal is None:
                 raise unchecked_error(request, status, error.message) from None
         if refusal is not None:
             raise refusal_error(client, request, response, refusal)
 
-    def _find(self, request: Request, status: int, body: Any, forms: Forms) -> Refusal | None:
+    def _find(
+        self, request: Request, status: int, body: Any, forms: Forms, fields: Any
+    ) -> Refusal | None:
         refusal: Refusal | None
         if evaluate(self.error_if, body):
             refusal = Refusal(BODY_ERROR, self._reason(body))
-        elif (refusal := common_errors.find(forms, request.body, body)) is None:
+        elif (refusal := common_errors.find(forms, request.body, fields)) is None:
             return None
-        if forms is not Forms.OF_READ and bulk_responses.may_accept_some(
-            request.body, status, body, is_atomic=self.is_atomic
-        ):
+        return refusal if forms is Forms.OF_READ else self._for_list(refusal, request, status, body)
+
+    def _for_list(self, refusal: Refusal, request: Request, status: int, body: Any) -> Refusal:
+        """Mark the refusal of a write as partial if some of its items may have been accepted."""
+        if bulk_responses.may_accept_some(request.body, status, body, is_atomic=self.is_atomic):
             return replace(refusal, code=PARTLY_REFUSED, advice=_IF_LIST + refusal.advice)
         return refusal
 

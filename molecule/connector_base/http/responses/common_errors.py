@@ -8,6 +8,7 @@ from enum import Enum, auto
 from functools import lru_cache
 from typing import Any, Final
 
+from molecule.connector_base.http.responses import xml_errors
 from molecule.connector_base.http.responses.error_responses import BODY_ERROR, summarize
 from molecule.connector_base.http.responses.protocol_errors import Refusal
 from molecule.connector_base.http.responses.response_bodies import parse_body
@@ -49,6 +50,8 @@ def may_have_error(forms: Forms, content: bytes, body: Any) -> bool:
     if forms is Forms.NONE:
         return False
     if isinstance(body, str | bytes):
+        if xml_errors.is_xml(content):
+            return forms is Forms.OF_WRITE
         return content[:64].lstrip().startswith((b"{", b"[") if forms is Forms.OF_WRITE else b"{")
     if isinstance(body, dict) and not _SIGNS.isdisjoint(map(_plain, body)):
         return True
@@ -69,6 +72,7 @@ def find(forms: Forms, message: Mapping[str, Any], body: Any) -> Refusal | None:
         return None
     content = message.get("content")
     sent = parse_body(content, {}, strict=False, format_="json") if type(content) is bytes else None
+    sent = xml_errors.as_fields(content) or sent
     is_post = message["method"] == "POST"
     # An update returns its record, whose own state may be a failure.
     is_state = not is_post and bool(fields.get("id"))

@@ -11,6 +11,7 @@ from typing import Any, Final
 from molecule.component.contract import Request
 from molecule.connector_base.http.authentication import challenges
 from molecule.connector_base.http.messages import HttpSender
+from molecule.connector_base.http.responses import web_pages
 from molecule.connector_base.http.responses.response_bodies import decode_text, parse_body
 from molecule.connector_base.http.simple_requests import SAFE_METHODS
 from molecule.expression.expression import NOTHING, Expression
@@ -43,7 +44,7 @@ _MESSAGE_KEYS: Final = frozenset(
     | {"errormessages", "errors", "message", "msg", "reason", "title"}
 )
 _SOAP_FAULT: Final = re.compile(r"<(?:[\w.-]{1,40}:)?Fault[\s>]")
-_WEB_PAGE: Final = re.compile(rb"\s*<(?:!doctype html|html)", re.IGNORECASE)
+_SIGN_IN_STATUSES: Final = (HTTPStatus.OK, HTTPStatus.NON_AUTHORITATIVE_INFORMATION)
 _CDATA: Final = re.compile(r"<!\[CDATA\[|\]\]>")
 _MARKUP: Final = re.compile(r"<(script|style)\b.*?(?:</\1>|\Z)|<[^<>]*>", re.DOTALL | re.IGNORECASE)
 
@@ -134,7 +135,7 @@ def _holds(condition: Expression, body: Any) -> bool:
 
 def check_not_web_page(target: str, status: int, content: bytes) -> None:
     """Raise `StepError` if a write to a JSON API got a web page, such as a gateway's sign-in."""
-    if status == HTTPStatus.OK and _WEB_PAGE.match(content):
+    if status in _SIGN_IN_STATUSES and web_pages.is_web_page(content):
         raise StepError(
             f"{target} -> {status}, but the response is a web page and does not confirm the write; "
             "check the connection's `base_url` and `auth`",

@@ -1,6 +1,7 @@
 """Parse a response body as its content type and charset say."""
 
 import asyncio
+import re
 from collections.abc import Mapping
 from typing import Any, Final
 
@@ -17,6 +18,7 @@ from molecule.model.types.field_types import FieldTypes
 
 FORMATS: Final = ("auto", "json", "text", "bytes")
 _LARGE_BYTES: Final = 1024 * 1024
+_JSON_START: Final = re.compile(rb"(?:\xef\xbb\xbf)?\s*[\[{]")
 
 
 def parse_body(
@@ -45,6 +47,11 @@ async def parse_body_async(
     if len(content) < _LARGE_BYTES:
         return parse_body(content, headers, strict=True, format_=format_)
     return await asyncio.to_thread(parse_body, content, headers, strict=True, format_=format_)
+
+
+def format_by_content(content: bytes) -> str:
+    """Return `json` for a body that starts like JSON, whatever its content type is, else `auto`."""
+    return "json" if _JSON_START.match(content) else "auto"
 
 
 def conform_body(body: Any, headers: Mapping[str, str], schema: Schema) -> tuple[Any, FieldTypes]:
