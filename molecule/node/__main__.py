@@ -55,14 +55,14 @@ class _ExitRequest:
 
     def needs_operator(self, message: str) -> None:
         """Exit because of an error that needs an operator, since a restart would not fix it."""
-        print(f"molecule: this node cannot run: {message}", file=sys.stderr)
+        print(f"molecule: this node cannot run: {message}", file=sys.stderr)  # noqa: T201
         self._set(EXIT_CONFIG)
 
     def damaged(self, damage: KeyedStoreDamaged) -> None:
         """Exit because the keyed store is damaged."""
         if self.code != EXIT_DAMAGED:
             _log.error("keyed_store_damaged", reason=damage.message)
-            print(f"molecule: this node cannot run: {damage.message}", file=sys.stderr)
+            print(f"molecule: this node cannot run: {damage.message}", file=sys.stderr)  # noqa: T201
         # The failed read may already have asked for a restart, which would hide the cause.
         self.code = EXIT_DAMAGED
         self.event.set()

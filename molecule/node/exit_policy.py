@@ -52,7 +52,7 @@ def log_failure(error: BaseException) -> None:
 
 def print_error(node: str, error: BaseException) -> None:
     """Print the error for the operator on standard error."""
-    print(f"molecule: node {node} cannot run: {error}", file=sys.stderr)
+    print(f"molecule: node {node} cannot run: {error}", file=sys.stderr)  # noqa: T201
 
 
 def _is_transient(error: BaseException) -> bool:

@@ -388,7 +388,7 @@ def _log(event: str, **facts: object) -> None:
         text = " ".join(str(value) for value in line.values())
     # A full disk or a closed log pipe must not crash the supervisor.
     with contextlib.suppress(OSError, ValueError):
-        print(text, file=sys.stderr, flush=True)
+        print(text, file=sys.stderr, flush=True)  # noqa: T201
 
 
 async def main() -> int:
@@ -397,7 +397,7 @@ async def main() -> int:
         try:
             folder = stack.enter_context(runtime_folder.claimed(settings["data"]))
         except OSError as error:
-            print(f"molecule serve: {error}", file=sys.stderr)
+            print(f"molecule serve: {error}", file=sys.stderr)  # noqa: T201
             return EXIT_CONFIG
         return await _supervise(settings, folder)
 

@@ -126,7 +126,7 @@ async def run(root):
             "folder": str(folder),
             "database": {"port": database.port, "password": postgresql_server.PASSWORD},
         }
-        print(json.dumps(description), flush=True)
+        print(json.dumps(description), flush=True)  # noqa: T201
         await asyncio.Event().wait()
 
 

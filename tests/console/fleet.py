@@ -117,7 +117,7 @@ async def run(root):
             "newSiteContext": str(root / "new" / cluster_folder.CONTEXT_FILE),
             "systems": ledger,
         }
-        print(json.dumps(description), flush=True)
+        print(json.dumps(description), flush=True)  # noqa: T201
         await asyncio.Event().wait()
 
 

@@ -54,7 +54,7 @@ async def run(root):
             "systems": await showcase.serve(stack, application),
             "database": database,
         }
-        print(json.dumps(description), flush=True)
+        print(json.dumps(description), flush=True)  # noqa: T201
         await asyncio.Event().wait()
 
 

@@ -36,7 +36,7 @@ async def forward(connect, reader, writer):
 
 
 def _reply(value):
-    print(json.dumps(value), flush=True)
+    print(json.dumps(value), flush=True)  # noqa: T201
 
 
 async def run(root):

@@ -114,7 +114,7 @@ async def run(folder, *, nodes, timing_profile):
             "payloadMarker": sample_data.PAYLOAD_MARKER,
             "secretMarker": sample_data.SECRET_MARKER,
         }
-        print(json.dumps(description), flush=True)
+        print(json.dumps(description), flush=True)  # noqa: T201
         await asyncio.Event().wait()
 
 

@@ -340,7 +340,7 @@ def _show(results: dict[str, Any], form: output.OutputFormat) -> int:
         (results["effects"], EFFECT_COLUMNS),
     ):
         if rows:
-            print()
+            print()  # noqa: T201
             output.print_table(rows, columns)
     for text in results["violations"]:
         output.print_status(f"violation: {text}")

@@ -1,5 +1,7 @@
 """Check generated histories of a sync: `python -m tests.generated.sync [--peers] --count 2000`."""
 
+# ruff: noqa: T201
+
 import argparse
 import asyncio
 import sys

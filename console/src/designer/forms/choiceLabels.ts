@@ -17,7 +17,12 @@ const CHOICES: Record<string, Record<string, string>> = {
     hold: "Wait for the node",
     fail: "Fail the execution",
   },
-  if_duplicate: { auto: "Automatic", set_aside: "Set it aside", skip: "Skip it", run: "Process it" },
+  if_duplicate: {
+    auto: "Automatic",
+    set_aside: "Set it aside",
+    skip: "Skip it",
+    run: "Process it",
+  },
   isolation: { shared: "Share a worker", process: "Use a worker of its own" },
   local_timestamps: { timestamp_ntz: "Timestamp without a time zone", string: "Text" },
   method: {
