@@ -47,12 +47,12 @@ EXCERPT_BYTES: Final = 1024
 WARNINGS_MAX: Final = 20
 _PART_STRIDE: Final = 10**10
 EBCDIC_CHARSETS: Final = ("ibm037", "ibm273", "ibm500", "ibm1140")
-VARIABLE_WIDTH_CHARSETS: Final = ("utf-8", "shift_jis")
+VARIABLE_WIDTH_CHARSETS: Final = ("utf-8", "shift_jis", "cp932")
 CHARSETS: Final = (
     "utf-8", "ascii", "iso-8859-1", "iso-8859-15", "windows-1252", "cp437", "cp850", "utf-16",
-    "iso-8859-2", "windows-1250", "windows-1251", "shift_jis", *EBCDIC_CHARSETS,
+    "iso-8859-2", "windows-1250", "windows-1251", "shift_jis", "cp932", *EBCDIC_CHARSETS,
 )  # fmt: skip
-TRANSCODED_CHARSETS: Final = frozenset({"utf-16", "utf-32", "shift_jis", *EBCDIC_CHARSETS})
+TRANSCODED_CHARSETS: Final = frozenset({"utf-16", "utf-32", "shift_jis", "cp932", *EBCDIC_CHARSETS})
 """Charsets that are transcoded to UTF-8 first. In all others, byte 10 always ends a line."""
 
 

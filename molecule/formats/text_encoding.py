@@ -13,9 +13,9 @@ CHARSETS: Final = (
     "iso-8859-1", "iso-8859-2", "iso-8859-5", "iso-8859-7", "iso-8859-9", "iso-8859-15",
     "windows-1250", "windows-1251", "windows-1252", "windows-1253", "windows-1254",
     "ibm037", "ibm273", "ibm437", "ibm500", "ibm850", "ibm1140",
-    "koi8-r", "shift_jis", "euc-jp", "gb18030", "big5", "euc-kr",
+    "koi8-r", "shift_jis", "cp932", "euc-jp", "gb18030", "big5", "euc-kr",
 )  # fmt: skip
-"""The supported charsets, by their IANA names."""
+"""The supported charsets, by their IANA or code page names."""
 _LITTLE_ENDIAN_BOM: Final = codecs.BOM_UTF16_LE
 _BYTE_ORDER_MARKS: Final = {
     "utf-8": codecs.BOM_UTF8,

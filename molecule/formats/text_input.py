@@ -122,7 +122,7 @@ def require_table(chunks: Iterable[bytes]) -> Iterator[bytes]:
 
 def invalid_charset(charset: str, where: str) -> str:
     """Return the reason for rejecting bytes that are invalid in the charset."""
-    example = "windows-1252" if charset == "utf-8" else "utf-8"
+    example = {"utf-8": "windows-1252", "shift_jis": "cp932"}.get(charset, "utf-8")
     return f"invalid {charset} {where}; set `charset` to the file's encoding, such as {example}"
 
 

@@ -8,11 +8,20 @@ from typing import Final
 
 from molecule.data.rows.columns import Column
 
+type _Notation = Mapping[int, int | None]
+
 _LABEL: Final = re.compile(
     r"\s*(?:(?:grand |sub)?totals?|sum|summe|gesamt|totaal|totale):?\s*", re.IGNORECASE
 )
 _NOTATIONS: Final = (str.maketrans("", "", ", '"), str.maketrans(",", ".", ". '"))
 """Translations to Python's notation, for a decimal point and for a decimal comma."""
+_AMOUNTS: Final = tuple(
+    notation | str.maketrans("(\u2212", "--", ")$€£¥\u00a0\u202f\u2019") for notation in _NOTATIONS
+)
+"""The same for numbers with currency signs, parentheses or typographic characters."""
+_DIGITS: Final = re.compile(r"\d+")
+_SUMMANDS_MIN: Final = 3
+_SUM_DIGITS_MIN: Final = 3
 _PENDING_BYTES_MAX: Final = 32 * 1024
 
 
@@ -30,15 +39,58 @@ def may_be_totals(fields: Sequence[str]) -> bool:
     return has_gap and bool(numbers) and all(map(_is_number, numbers))
 
 
-def _is_number(text: str) -> bool:
-    return not all(math.isnan(_sum(text, notation)) for notation in (0, 1))
+def may_hold_sum(fields: Sequence[str], above: Sequence[Sequence[str]]) -> bool:
+    """Return whether a row has a label of its own, and a number large enough to be a sum.
+
+    `above` has any of the rows above it. This spares most files the addition of all their rows.
+    """
+    if not _has_own_label(fields, above):
+        return False
+    for at, text in enumerate(fields):
+        for notation in _AMOUNTS if text.strip() else ():
+            if math.isnan(value := _sum(text, notation)) or not value:
+                continue
+            if len(numbers := sorted(_summands(above, at, notation))) <= 1:
+                continue
+            largest = max(sum(numbers[-2:]), -sum(numbers[:2]))
+            if numbers[0] < 0 < numbers[-1] or abs(value) >= largest * (1 - 1e-9):
+                return True
+    return False
+
+
+def _has_own_label(fields: Sequence[str], above: Sequence[Sequence[str]]) -> bool:
+    """Return whether a row has text that differs from that above it in more than its digits."""
+    for at, text in enumerate(fields):
+        form = _DIGITS.sub("0", text)
+        if not text.strip() or (above and form == _DIGITS.sub("0", above[-1][at])):
+            continue
+        column = _DIGITS.sub("0", "\0".join([row[at] for row in above]))
+        if not _is_number(text) and form not in column.split("\0"):
+            return True
+    return False
+
+
+def _summands(rows: Sequence[Sequence[str]], at: int, notation: _Notation) -> list[float]:
+    """Return the numbers of a column other than zero, or none if it holds anything else."""
+    lines = "\n".join([row[at] for row in rows]).translate(notation)
+    try:
+        return list(filter(None, map(float, lines.split())))
+    except ValueError:
+        return []
+
+
+def _is_number(text: str, notations: Sequence[_Notation] = _AMOUNTS) -> bool:
+    return not all(math.isnan(_sum(text, notation)) for notation in notations)
 
 
 class ColumnSums:
     """Adds up the columns that hold only numbers. Rows are added in bulk, which is much faster."""
 
-    def __init__(self, width: int, marks: Mapping[int, str] | None = None) -> None:
+    def __init__(
+        self, width: int, marks: Mapping[int, str] | None = None, *, is_literal: bool = False
+    ) -> None:
         """Start at zero. `marks` has the known decimal marks, or "" for a column of no numbers."""
+        self._notations = _NOTATIONS if is_literal else _AMOUNTS
         self._sums = {
             (at, notation): 0.0
             for at in range(width)
@@ -65,22 +117,46 @@ class ColumnSums:
         """
         self._add_pending()
         filled = [(at, text) for at, text in enumerate(fields) if text.strip()]
-        if filled and not _is_number(filled[0][1]):
+        if filled and not _is_number(filled[0][1], self._notations):
             del filled[0]
-        if self._rows <= 1 or not any(zero or _sum(text, 0) for _, text in filled):
+        if self._rows <= 1 or not any(zero or _sum(text, self._notations[0]) for _, text in filled):
             return False
-        return any(
-            all(
-                math.isclose(
-                    _sum(text, notation),
-                    self._sums.get((at, notation), math.nan),
-                    rel_tol=1e-11,
-                    abs_tol=1e-6,
-                )
-                for at, text in filled
-            )
-            for notation in (0, 1)
-        )
+        return any(all(self._is_sum(*cell, notation) for cell in filled) for notation in (0, 1))
+
+    def has_any_in(self, fields: Sequence[str]) -> bool:
+        """Return whether a row has the sum of some column, other than zero."""
+        return any(self._sums_in(fields))
+
+    def are_beyond_chance(
+        self, fields: Sequence[str], above: Sequence[Sequence[str]], *, is_strict: bool
+    ) -> bool:
+        """Return whether a record would hardly equal the sums as this row does.
+
+        Records such as 1, 2 and 3 are common, so a sum needs several summands or several digits.
+        It needs both with `is_strict`, or if the row also holds other values.
+        """
+        enough = all if is_strict or not self.are_in(fields) else any
+        for at, notation in self._sums_in(fields):
+            summands = len(_summands(above, at, notation))
+            digits = f"{abs(_sum(fields[at], notation)):.11e}".partition("e")[0].replace(".", "")
+            is_long = len(digits.rstrip("0")) >= _SUM_DIGITS_MIN
+            if summands > 1 and enough((summands >= _SUMMANDS_MIN, is_long)):
+                return True
+        return False
+
+    def _sums_in(self, fields: Sequence[str]) -> list[tuple[int, _Notation]]:
+        self._add_pending()
+        return [
+            (at, notation)
+            for at, text in enumerate(fields)
+            for index, notation in enumerate(self._notations)
+            if _sum(text, notation) and self._is_sum(at, text, index)
+        ]
+
+    def _is_sum(self, at: int, text: str, notation: int) -> bool:
+        total = self._sums.get((at, notation), math.nan)
+        value = _sum(text, self._notations[notation])
+        return math.isclose(value, total, rel_tol=1e-11, abs_tol=1e-6)
 
     def add_columns(self, columns: Sequence[Column], count: int) -> None:
         """Add the next `count` rows, given by column."""
@@ -94,7 +170,9 @@ class ColumnSums:
             self._first_block = None
             self._add_block(*first)
         for at in {at for at, _ in self._sums if at < len(columns)}:
-            totals = _column_sums(columns[at], only_point=(at, 1) not in self._sums)
+            totals = _column_sums(
+                columns[at], self._notations, only_point=(at, 1) not in self._sums
+            )
             for notation, total in enumerate(totals):
                 self._sums[at, notation] = self._sums.get((at, notation), math.nan) + total
                 if math.isnan(self._sums[at, notation]):
@@ -107,7 +185,9 @@ class ColumnSums:
         self._pending, self._pending_bytes = [], 0
 
 
-def _column_sums(column: Column, *, only_point: bool) -> tuple[float, float]:
+def _column_sums(
+    column: Column, notations: Sequence[_Notation], *, only_point: bool
+) -> tuple[float, float]:
     """Return the sum of a column's fields in each notation, or with `only_point` in the first."""
     if column.is_arrow:
         from molecule.formats.delimited import _arrow_reading
@@ -118,13 +198,13 @@ def _column_sums(column: Column, *, only_point: bool) -> tuple[float, float]:
     try:
         total: float = sum(map(float, filter(None, column.values)))  # Most need no translation.
     except ValueError:
-        total = _sum(lines, 0)
-    return total, _sum(lines, 1) if "." in lines or "," in lines else total
+        total = _sum(lines, notations[0])
+    return total, _sum(lines, notations[1]) if "." in lines or "," in lines else total
 
 
-def _sum(lines: str, notation: int) -> float:
+def _sum(lines: str, notation: _Notation) -> float:
     """Return the sum of one number per line, or NaN if a line holds anything else."""
     try:
-        return sum(map(float, lines.translate(_NOTATIONS[notation]).split()))
+        return sum(map(float, lines.translate(notation).split()))
     except ValueError:
         return math.nan

@@ -40,7 +40,7 @@ _CASCADES_NOTE: Final = (
     "writer refills such a table, add `table_rules: cascade`"
 )
 _NEW_KEYS: Final = "may now give another key where a field is null or missing"
-_NEW_CELLS: Final = "may now give another key where a cell is merged or shows leading zeros"
+_NEW_CELLS: Final = "may now give another key where a cell is merged or its format adds zeros"
 _NEW_HEADER: Final = "now sends its own `Idempotency-Key` instead of the effect key"
 _NEW_COLUMNS: Final = (
     "now adds its returned columns, unless it has `output: keep`, to documents that a later step "

@@ -6,6 +6,7 @@ lines. Releases up to 0.8.0 took rows and cells literally, and rejected each und
 """
 
 import csv
+import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Final, override
@@ -29,6 +30,8 @@ _KEY: Final = "legacy"
 """The key that tells such a batch from others. Release 0.2.0 did not write it."""
 _LITERAL_KEY: Final = "literal"
 """Releases up to 0.8.0 did not write this key."""
+_DIGIT_MASK: Final = re.compile(r'(?=[^;]*00)(?:[-0 ()/+]|"[^";]*"|\\[^;])*(?:;.*)?')
+"""The only number formats that releases up to 0.8.0 applied to a text column."""
 
 
 def readers_of(frame: Mapping[str, Any]) -> Readers | None:
@@ -73,7 +76,17 @@ def _literal_lines(
 def _literal_excel(
     chunks: Iterable[bytes], options: ReadOptions, layout: ExcelLayout
 ) -> Iterator[ReadResult]:
-    return excel_records(chunks, replace(options, is_literal=True), layout)
+    return excel_records(chunks, replace(options, is_literal=True), layout, _LiteralSheetReader)
+
+
+class _LiteralSheetReader(SheetReader):
+    """Ignores decimal places, and all but the simplest formats with leading zeros."""
+
+    @override
+    def _value(self, cell: Any, name: str) -> Any:
+        if type(cell.value) in (int, float) and not _DIGIT_MASK.fullmatch(cell.number_format):
+            cell = replace(cell, style=0)
+        return super()._value(cell, name)
 
 
 def _plain_lines(
@@ -155,7 +168,7 @@ def _excel_records(
     return excel_records(chunks, options, replace(layout, skips_title=False), _SheetReader)
 
 
-class _SheetReader(SheetReader):
+class _SheetReader(_LiteralSheetReader):
     """Reads the first sheet from column A, and takes whitespace for a value."""
 
     @override

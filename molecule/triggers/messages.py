@@ -64,7 +64,7 @@ FIELDS: Final = {
         "applies. Ignored for JSON.",
         records.CHARSETS,
         default="utf-8",
-    ),
+    ).added_in("0.9.0", values=["cp932"]),
     "compression": Field.choice(
         "Compression of the message body. With `none`, the `content_encoding` of an AMQP message "
         "applies, unless the format is `bytes`.",

@@ -74,7 +74,7 @@ FIELDS: Final[Mapping[str, Field]] = {
     ),
     "charset": Field.choice(
         "Character encoding of the file. Ignored for JSON.", CHARSETS, default="utf-8"
-    ),
+    ).added_in("0.9.0", values=["cp932"]),
     "compression": Field.choice("Compression of the file.", COMPRESSIONS, default="none"),
     "members": MEMBERS,
     "layout": Field.layout(),

@@ -45,7 +45,7 @@ FIELDS: Final[Mapping[str, Field]] = {
     ),
     "charset": Field.choice(
         "Character encoding of the file. Ignored for JSON.", CHARSETS, default="utf-8"
-    ),
+    ).added_in("0.9.0", values=["cp932"]),
     "layout": Field.layout(),
     "schema": SCHEMA,
     SAME_PATH: SAME_PATH_FIELD,

@@ -49,7 +49,7 @@ CONTENT: Final = {
     ),
     "charset": Field.choice(
         "Character encoding of the body. Ignored for JSON.", CHARSETS, default="utf-8"
-    ),
+    ).added_in("0.9.0", values=["cp932"]),
     "layout": Field.layout(),
     "schema": SCHEMA,
 }

@@ -16,6 +16,7 @@ from molecule.data.rows.row_batches import Rows
 from molecule.formats.delimited.extra_rows import FOOTER_ROWS_MAX, ExtraRows
 from molecule.formats.delimited.file_notation import FileNotation
 from molecule.formats.delimited.layout import CsvLayout
+from molecule.formats.delimited.rounded_codes import RoundedCodes
 from molecule.formats.delimited.row_splitting import Row, csv_reader
 from molecule.formats.delimited.shown_text import MARK, shown_text
 from molecule.formats.delimited.table_structure import Table
@@ -110,7 +111,9 @@ class BlockReader:
         *,
         notation: FileNotation,
         extra: ExtraRows,
+        codes: RoundedCodes,
     ) -> None:
+        self._codes = codes
         self._notation = notation
         self._extra = extra
         self._lines = lines
@@ -129,7 +132,7 @@ class BlockReader:
         lines, count, pause, resume_line = self._lines, _LINES_MAX, _LINES_MIN, 0
         for row in rows:
             yield row
-            if row[0] != lines.number or row[0] < resume_line:
+            if row[0] != lines.number or row[0] < resume_line or self._table.further.follows_blank:
                 continue  # Either lines have been read ahead, or an irregular line is near.
             while count >= _LINES_MIN:
                 if count > _LINES_MAX:
@@ -159,7 +162,7 @@ class BlockReader:
             named = list(zip(self._table.names, fields, strict=True))
             if any(any(map(str.strip, texts.values)) for name, texts in named if not name):
                 return None
-            if self._extra.may_occur_in(fields):
+            if self._extra.may_occur_in(fields) or self._codes.occur_in(content, fields):
                 return None
             if self._notation.may_be_open(content):
                 for name in self._notation.untyped:

@@ -2,7 +2,7 @@
 
 `csv.Sniffer` is not used, because it finds a delimiter in one-column files and cannot report doubt.
 Here, the default reading (commas, with the header in the first row) wins unless another one fits
-the sample better. A plausible reading that was not chosen becomes a warning.
+the sample better. If two fit the sample and the layout equally well, the file is refused.
 """
 
 import re
@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
+from molecule.formats.column_kinds import cell_kind
 from molecule.formats.delimited.layout import CsvLayout
 from molecule.formats.delimited.row_splitting import (
     UNCLOSED_QUOTE,
@@ -83,7 +84,7 @@ def detect(
         )
         for delimiter in (default, *present)
     )
-    chosen = first if declared else _choose(first, others, options)
+    chosen = first if declared else _choose(first, others, layout, options)
     if chosen.width == 1:
         _warn_about_one_column(others, options)
     return chosen
@@ -246,7 +247,9 @@ def is_number_or_date(text: str) -> bool:
     return _NUMBER_OR_DATE.fullmatch(text[:40]) is not None
 
 
-def _choose(comma: Candidate, others: Sequence[Candidate], options: ReadOptions) -> Candidate:
+def _choose(
+    comma: Candidate, others: Sequence[Candidate], layout: CsvLayout, options: ReadOptions
+) -> Candidate:
     tables = _weigh_titles([item for item in (comma, *others) if _is_table(item)])
     if not tables:
         return comma
@@ -255,16 +258,45 @@ def _choose(comma: Candidate, others: Sequence[Candidate], options: ReadOptions)
     if not chosen.data:
         return max((chosen, *rivals), key=lambda item: item.width)
     rivals = [item for item in rivals if item.data and best_fit > 1 / 2]
+    if rivals and not options.is_literal:
+        fitting = [item for item in (chosen, *rivals) if _fits_layout(item, layout)]
+        chosen, *rivals = fitting or (chosen, *rivals)
+        unquoted = [item for item in (chosen, *rivals) if not _cuts_quotes(item)]
+        chosen, *rivals = unquoted or (chosen, *rivals)
     if rivals:
         rival = max(rivals, key=lambda item: item.width)
         message = (
             f"the delimiter is ambiguous: {chosen.dialect.delimiter!r} gives {chosen.width} "
             f"columns and {rival.dialect.delimiter!r} gives {rival.width}; set layout.delimiter"
         )
-        if chosen is not comma or (rival.width > comma.width and rival.start <= comma.start):
+        is_wider = rival.width > comma.width and rival.start <= comma.start
+        if not options.is_literal or chosen is not comma or is_wider:
             raise UnreadableInput(message)
         options.report.warn(f"{message} (the file was read with commas)")
     return chosen
+
+
+def _fits_layout(candidate: Candidate, layout: CsvLayout) -> bool:
+    """Return whether a reading has the declared columns, and no delimiter in a number or date."""
+    header = candidate.rows[candidate.start][2] if candidate.has_header else layout.columns
+    names = [name.strip().casefold() for name in header]
+    if any(name.strip().casefold() not in names for name in (*layout.columns, *layout.kinds)):
+        return False
+    typed = [
+        names.index(name.strip().casefold())
+        for name, kind in layout.kinds.items()
+        if cell_kind(kind) != "text"
+    ]
+    cells = "".join(text for row in candidate.data for at in typed for text in row[2][at : at + 1])
+    return not any(map(cells.__contains__, _DELIMITERS.replace(",", "")))
+
+
+def _cuts_quotes(candidate: Candidate) -> bool:
+    """Return whether a reading has a field that ends with the only quote in it."""
+    quote = candidate.dialect.quote
+    return bool(quote) and any(
+        text.endswith(quote) and text.count(quote) == 1 for row in candidate.rows for text in row[2]
+    )
 
 
 def _weigh_titles(tables: Sequence[Candidate]) -> list[Candidate]:

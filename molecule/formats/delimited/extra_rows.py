@@ -14,7 +14,7 @@ from molecule.data.rows.columns import Column
 from molecule.formats.delimited.detection import is_number_or_date
 from molecule.formats.delimited.table_layout import TableLayout
 from molecule.formats.records import ReadOptions, UnreadableInput
-from molecule.formats.totals_rows import ColumnSums, has_totals_label, may_be_totals
+from molecule.formats.totals_rows import ColumnSums, has_totals_label, may_be_totals, may_hold_sum
 
 type TextRow = tuple[int, Sequence[str]]
 """A row's line and its fields."""
@@ -35,6 +35,12 @@ _LABEL: Final = re.compile(
 )
 _LABEL_WORDS: Final = (b"tota", b"sum", b"gesamt", b"ergebnis")
 """Each label contains one of these."""
+_TOTALS_WORD: Final = re.compile(
+    r"\b(?:(?:sub)?total[es]?|totaal|sum(?:me|ma|a)?|gesamt\w*|ergebnis|razem|toplam|celkem|итого"
+    r"|всего)\b|合計|合计|総計|总计|합계",
+    re.IGNORECASE,
+)
+"""Such a word only supports the evidence of a sum, because names of companies contain it too."""
 _YEAR: Final = re.compile(r"\s*(?:19|20)\d\d\s*")
 _DATE: Final = re.compile(r"\s*\d+([-/.])\d+\1\d|\s*\d{4}-\d\d\s*$")
 _ADDRESS: Final = re.compile(r"\s*[^@\s]+@[^@\s]+\.\w+\s*")
@@ -84,7 +90,7 @@ class ExtraRows:
         layout: TableLayout,
         options: ReadOptions,
     ) -> None:
-        self._names = [_folded(name) for name in names if name]
+        self._names = [folded_name(name) for name in names if name]
         self._width, self._first = len(names), next((at for at, n in enumerate(names) if n), 0)
         self._sample = [row for row in sample if len(row[1]) >= len(self._names)]
         self._is_literal, self._warn = options.is_literal, options.report.warn
@@ -109,8 +115,8 @@ class ExtraRows:
         filled = [text for text in fields if text.strip()]
         if self._is_literal or not filled:
             return ""
-        if len(filled) == len(self._names) and _folded(filled[0]) in self._names:
-            names = list(map(_folded, filled))
+        if len(filled) == len(self._names) and folded_name(filled[0]) in self._names:
+            names = list(map(folded_name, filled))
             if len(names) == 1:
                 return "the row repeats the header; if it is a record, give the column another name"
             if names == self._names:
@@ -158,6 +164,12 @@ class ExtraRows:
         """Return False if `judge_footer` finds nothing in these rows, whatever precedes them."""
         if any(has_totals_label(fields) for _, fields in tail):
             return True
+        if not self._is_literal and any(
+            self._ends_table(tail, at)
+            and (_has_totals_word(fields) or self._may_hold_sum(tail, at))
+            for at, (_, fields) in enumerate(tail)
+        ):
+            return True
         rows = [self._padded(fields) for _, fields in tail]
         gaps = {at for row in rows for at, text in enumerate(row) if not text.strip()}
         above = self._above(tail[-1][0]) if gaps else []
@@ -169,11 +181,7 @@ class ExtraRows:
             return {}
         for at, (line, fields) in enumerate(tail):
             notes = tail[at + 1 :]
-            ends_table = not (notes and self._is_literal) and all(
-                _filled_count(note) <= _NOTE_CELLS_MAX and self._has_gap(line, note)
-                for _, note in notes
-            )
-            if ends_table and (verdict := self._judge_totals(line, fields, sums, len(notes))):
+            if self._ends_table(tail, at) and (verdict := self._judge_totals(tail, at, sums)):
                 return {line: verdict} | _note_verdicts(notes, len(notes) + 1)
             sums.add(fields, 0)
         for at, (line, _) in enumerate(() if self._is_literal else tail):
@@ -181,16 +189,45 @@ class ExtraRows:
                 return _note_verdicts(tail[at:], len(tail) - at)
         return {}
 
-    def _judge_totals(self, line: int, fields: Sequence[str], sums: ColumnSums, notes: int) -> str:
+    def _ends_table(self, tail: Sequence[TextRow], at: int) -> bool:
+        """Return whether only notes can follow one of the last rows."""
+        notes = tail[at + 1 :]
+        return not (notes and self._is_literal) and all(
+            _filled_count(note) <= _NOTE_CELLS_MAX and self._has_gap(tail[at][0], note)
+            for _, note in notes
+        )
+
+    def _may_hold_sum(self, tail: Sequence[TextRow], at: int) -> bool:
+        line, fields = tail[at]
+        return may_hold_sum(self._padded(fields), self._summed(line, tail))
+
+    def _summed(self, line: int, tail: Sequence[TextRow] = ()) -> list[Sequence[str]]:
+        """Return the rows of the sample and of `tail` that are above `line`."""
+        rows = dict((*self._sample, *tail))
+        return [
+            fields if len(fields) == self._width else self._padded(fields)
+            for at, fields in rows.items()
+            if at < line
+        ]
+
+    def _judge_totals(self, tail: Sequence[TextRow], at: int, sums: ColumnSums) -> str:
+        line, fields = tail[at]
         has_label = has_totals_label(fields) and _filled_count(fields) > 1
-        if has_label and sums.are_in(fields):
+        has_word = not self._is_literal and _has_totals_word(fields)
+        is_sum = (
+            not self._is_literal
+            and self._may_hold_sum(tail, at)
+            and sums.are_beyond_chance(self._padded(fields), self._summed(line), is_strict=has_word)
+        )
+        if (has_label or (has_word and is_sum)) and sums.are_in(fields):
             self._warn(f"line {line} holds the column totals and was skipped")
             return SKIPPED
         may_be = may_be_totals(self._padded(fields)) and self._has_gap(line, fields)
-        if not self._is_literal and (has_label or (may_be and sums.are_in(fields, zero=False))):
+        is_likely = has_label or is_sum or (has_word and sums.has_any_in(fields))
+        if not self._is_literal and (is_likely or (may_be and sums.are_in(fields, zero=False))):
             return (
                 "the row looks like a row of totals; to skip it, set layout.footer_rows to "
-                f"{notes + 1}; {_TOTALS_FIX}"
+                f"{len(tail) - at}; {_TOTALS_FIX}"
             )
         return ""
 
@@ -244,10 +281,14 @@ def _note_verdicts(notes: Sequence[TextRow], footer_rows: int) -> dict[int, str]
     return {line: reason for line, _ in notes}
 
 
+def _has_totals_word(fields: Sequence[str]) -> bool:
+    return any(_TOTALS_WORD.search(text[:100]) for text in fields)
+
+
 def _filled_count(fields: Sequence[str]) -> int:
     return sum(bool(text.strip()) for text in fields)
 
 
-def _folded(name: str) -> str:
+def folded_name(name: str) -> str:
     """Return a name without what a second file's header may add, such as a byte order mark."""
     return name.strip().lstrip("\ufeff").strip('"').casefold()

@@ -1,12 +1,15 @@
 """Read delimited text (RFC 4180 and its common variations) as records.
 
 A row is a bad record if it has the wrong number of fields, exceeds the size limit, has a stray
-quote, looks like a total or a note, or has a value that contradicts its column's kind.
+quote, looks like a total or a note, or has a value that has lost digits or contradicts its
+column's kind.
 """
 
 import csv
 from collections import deque
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import replace
+from functools import partial
 from itertools import dropwhile
 from typing import Any, Final
 
@@ -14,8 +17,10 @@ from molecule.formats.delimited.columnar_reading import Block, BlockReader, Line
 from molecule.formats.delimited.detection import COMMENT_PREFIXES
 from molecule.formats.delimited.extra_rows import FOOTER_ROWS_MAX, SKIPPED, ExtraRows
 from molecule.formats.delimited.file_notation import FileNotation, may_group_digits, typed_columns
+from molecule.formats.delimited.further_tables import STARTS_TABLE, another_table
 from molecule.formats.delimited.layout import CsvLayout
 from molecule.formats.delimited.record_numbering import RowNumbers
+from molecule.formats.delimited.rounded_codes import EXPONENT, RoundedCodes
 from molecule.formats.delimited.row_splitting import Row, RowReader, is_blank, split_line
 from molecule.formats.delimited.shown_text import MARK, shown_text
 from molecule.formats.delimited.table_structure import Table, read_table
@@ -35,6 +40,8 @@ from molecule.model.types.field_types import NO_TYPES, Family
 
 _BLOCK_SAMPLE_LINES_MIN: Final = 50
 """Fewer lines are read faster by row."""
+_PLUS: Final = ord("+")
+"""Bytes are searched much faster for a number than for other bytes."""
 _KEY_LENGTH_MAX: Final = 256
 """The fields of a bad row are kept only to find its business keys."""
 
@@ -63,27 +70,32 @@ def csv_records(
     table, below_header = read_table(lines, options, layout)
     if buffer is not None and buffer.number >= _BLOCK_SAMPLE_LINES_MIN:
         below_header = buffer.take_back(below_header)  # A small file consists of its sample.
-    reader = RowReader(
+    split = RowReader(
         resumed or below_header,
         table.dialect,
         table.widths,
         options.record_bytes_max,
         options.report.warn,
     )
+    reader = table.further.marked(split, table.dialect)
     rows: Iterable[Row | Block] = reader
+    codes = RoundedCodes(table, layout, options)
     notation = _notation(table, options, layout, source)
     extra = ExtraRows(table.names, table.sample, layout, options)
     if buffer is not None:
         bytes_max = options.record_bytes_max
-        blocks = BlockReader(buffer, table, layout, bytes_max, notation=notation, extra=extra)
+        blocks = BlockReader(
+            buffer, table, layout, bytes_max, notation=notation, extra=extra, codes=codes
+        )
         rows = blocks.between(reader)
     if layout.footer_rows is None:
         whole = RowReader(below_header, table.dialect, table.widths, options.record_bytes_max)
         marks = _decimal_marks(table, options, layout)
-        rows = _with_judged_footer(rows, whole if resumed else None, table, extra, marks)
+        sums = partial(ColumnSums, len(table.names), marks, is_literal=options.is_literal)
+        rows = _with_judged_footer(rows, whole if resumed else None, table, extra, sums)
     elif layout.footer_rows:
         rows = _without_footer(rows, layout.footer_rows, table)
-    builder = _RecordBuilder(table, options, layout, notation, extra)
+    builder = _RecordBuilder(table, options, layout, notation, extra, codes=codes)
     yield from link_parts(builder.records(rows, numbers))
 
 
@@ -94,9 +106,12 @@ def _notation(
     sample, has_commas = (row for _, row in table.sample), table.dialect.delimiter == ","
     if untyped and layout.decimal == "." and not may_group_digits(sample, has_commas=has_commas):
         untyped = []
-    notation = FileNotation(
-        kinds, untyped, layout, options, lambda: source.records(layout.as_text())
-    )
+
+    def reread() -> Iterator[ReadResult]:
+        # The kinds may have decided the delimiter.
+        return source.records(replace(layout.as_text(), delimiter=table.dialect.delimiter))
+
+    notation = FileNotation(kinds, untyped, layout, options, reread)
     if not notation.is_open:
         source.release()
     return notation
@@ -133,23 +148,28 @@ def _with_judged_footer(
     whole: Iterable[Row] | None,
     table: Table,
     extra: ExtraRows,
-    marks: dict[int, str],
+    new_sums: Callable[[], ColumnSums],
 ) -> Iterator[Row | Block]:
     """Skip a last row of column sums, and mark the last rows that look like a footer as invalid.
 
     If `rows` starts at a resume point, `whole` holds all rows, and is read only to judge a footer.
     """
-    sums, tail = ColumnSums(len(table.names), marks), deque[Row]()
+    sums, tail = new_sums(), deque[Row]()
     yield from _before_tail(rows, table, sums, tail)
     judged = [(row[0], row[2]) for row in tail]
     if whole is not None and extra.may_have_footer(judged):
-        sums, whole_tail = ColumnSums(len(table.names), marks), deque[Row]()
+        sums, whole_tail = new_sums(), deque[Row]()
         deque(_before_tail(whole, table, sums, whole_tail), maxlen=0)
         judged = [(row[0], row[2]) for row in whole_tail]
     verdicts = extra.judge_footer(judged, sums)
     for line, content, fields, error in tail:
         if (verdict := verdicts.get(line, "")) != SKIPPED:
-            yield line, content, fields, error or verdict
+            yield (
+                line,
+                content,
+                fields,
+                verdict or error if error == STARTS_TABLE else error or verdict,
+            )
 
 
 def _before_tail(
@@ -187,7 +207,10 @@ class _RecordBuilder:
         layout: CsvLayout,
         notation: FileNotation,
         extra: ExtraRows,
+        *,
+        codes: RoundedCodes,
     ) -> None:
+        self._codes = codes
         self._notation = notation
         self._extra = extra
         self._table = table
@@ -213,6 +236,11 @@ class _RecordBuilder:
                 yield row.records
                 continue
             line, content, fields, error = row
+            if error == STARTS_TABLE:
+                raise another_table(line)
+            if _PLUS in content and EXPONENT in content and not error:
+                error = self._codes.problem(fields)
+                row = line, content, fields, error  # noqa: PLW2901
             if MARK in content:
                 fields = list(map(shown_text, fields))
                 row = line, content, fields, error  # noqa: PLW2901

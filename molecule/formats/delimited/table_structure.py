@@ -3,11 +3,12 @@
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
-from itertools import chain
+from itertools import chain, pairwise
 from typing import Final
 
 from molecule.formats.delimited.detection import Candidate, detect
 from molecule.formats.delimited.extra_rows import TextRow, check_header
+from molecule.formats.delimited.further_tables import FurtherTables
 from molecule.formats.delimited.layout import CsvLayout
 from molecule.formats.delimited.row_splitting import Dialect, Row
 from molecule.formats.delimited.shown_text import MARK, shown_text
@@ -32,6 +33,7 @@ class Table:
     names: Sequence[str]
     sample: Sequence[TextRow]
     """The first rows below the header."""
+    further: FurtherTables
     hint: str = ""
     """Advice for a row with the wrong number of fields."""
 
@@ -68,8 +70,10 @@ def read_table(
         names = _header_names(header, candidate, options, layout)
         sample = _lines_after(header, sample)
         _report_title(candidate, options)
-        if not options.is_literal:
-            check_header((header[0], names), data, layout)
+    further = FurtherTables(names, data, _separated(candidate), layout, options)
+    further.check_preamble()
+    if layout.has_header and not options.is_literal:
+        check_header((candidate.rows[candidate.start][0], names), data, layout)
     if _has_trailing_delimiter(candidate.data, len(names)):
         names.append("")
     report.columns = tuple(filter(None, names))
@@ -79,7 +83,19 @@ def read_table(
         hint = f"; if the header is on line {line}, set layout.first_row"
     elif len(candidate.data) > 1 and not candidate.fit:
         hint = "; check layout.delimiter and layout.first_row"
-    return Table(dialect, names, data, hint), chain(sample, rest)
+    return Table(dialect, names, data, further, hint), chain(sample, rest)
+
+
+def _separated(candidate: Candidate) -> list[int]:
+    """Return the indexes of the rows below the header that follow a blank line."""
+    rows = candidate.rows[candidate.start :]
+    if not rows or rows[-1][0] - rows[0][0] < len(rows):
+        return []
+    return [
+        at
+        for at, (above, row) in enumerate(pairwise(rows), start=not candidate.has_header)
+        if row[0] > above[0] + 1 and row[0] > above[0] + len(above[1].splitlines())
+    ]
 
 
 def _shown(row: Row) -> list[str]:

@@ -13,6 +13,7 @@ from molecule.formats.column_kinds import (
     converted,
     recorded_type,
 )
+from molecule.formats.excel.number_formats import masked, with_places
 from molecule.model.types.field_types import Family, parse
 
 DIGITS: Final = 15
@@ -22,7 +23,6 @@ EAST_ASIAN_DATE_FORMATS: Final = frozenset((*range(27, 37), *range(50, 59)))
 _EXACT_MAX: Final = 2**53 - 1
 _ESCAPE: Final = re.compile(r"_x([0-9A-Fa-f]{4})_")
 _FORMAT_LITERALS: Final = re.compile(r'"[^"]*"|\[[^\]]*\]|[\\_*].')
-_DIGIT_MASK_TOKEN: Final = re.compile(r'(0)|"([^"]*)"|\\(.)|([- ()/+])')
 
 
 class InvalidCell(ValueError):
@@ -37,7 +37,7 @@ def is_blank(cell: Any) -> bool:
 def typed_value(cell: Any, kind: str) -> Any:
     """Convert a cell to a value of the column's kind, if it has one. Raises `InvalidCell`."""
     if kind == "text":
-        return padded_digits(cell) or _text(cell_value(cell))
+        return padded_digits(cell) or _shown_text(cell)
     if not kind:
         return cell_value(cell)
     if kind in CELL_KINDS:
@@ -75,21 +75,13 @@ def padded_digits(cell: Any) -> str:
     value = cell.value
     if not cell.style or cell.data_type != "n" or value is None or value < 0 or value % 1:
         return ""
-    mask = cell.number_format.partition(";")[0]
-    if "00" not in mask or _DIGIT_MASK_TOKEN.sub("", mask):
-        return ""
-    digits, shown = list(str(int(value))), []
-    tokens = _DIGIT_MASK_TOKEN.findall(mask)
-    zeros = sum(bool(zero) for zero, *_ in tokens)
-    for zero, *literal in reversed(tokens):
-        zeros -= bool(zero)
-        if not zero:
-            shown.append("".join(literal))
-        elif zeros:
-            shown.append(digits.pop() if digits else "0")
-        else:
-            shown.append("".join(digits) or "0")
-    return "".join(reversed(shown))
+    return masked(int(value), cell.number_format)
+
+
+def _shown_text(cell: Any) -> str:
+    text = _text(cell_value(cell))
+    is_formatted = cell.style and type(cell.value) in (int, float)
+    return with_places(text, cell.number_format) if is_formatted else text
 
 
 def shown_code(cell: Any) -> str:

@@ -2,7 +2,7 @@ import zipfile
 from collections import deque
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from itertools import chain, islice
+from itertools import chain, islice, pairwise
 from typing import Any, Final
 
 from molecule.formats.column_kinds import CELL_KIND_OF, cell_kind
@@ -15,6 +15,7 @@ from molecule.formats.delimited.extra_rows import (
     check_header,
 )
 from molecule.formats.delimited.file_notation import FileNotation, may_group_digits, typed_columns
+from molecule.formats.delimited.further_tables import FurtherTables, another_table
 from molecule.formats.excel.cells import (
     InvalidCell,
     cell_value,
@@ -126,6 +127,10 @@ class SheetReader:
             columns = dict(enumerate(self._layout.columns, start=self._margin(sample)))
         self._report.columns = tuple(columns.values())
         texts = [_texts(row, columns) for row in sample]
+        lines = pairwise((header_line, *(line for line, _ in sample)))
+        separated = [at for at, (above, line) in enumerate(lines) if 0 < above < line - 1]
+        further = FurtherTables(self._report.columns, texts, separated, self._layout, self._options)
+        further.check_preamble()
         if header_line and not self._options.is_literal:
             check_header((header_line, self._report.columns), texts, self._layout)
         self._notation = self._notation_of(content, sample)
@@ -133,7 +138,7 @@ class SheetReader:
         rows: Iterable[Row] = chain(sample, table)
         if self._layout.footer_rows:
             rows = _without_footer(rows, self._layout.footer_rows)
-        rows = self._judged(rows, list(columns), extra)
+        rows = self._judged(rows, list(columns), extra, further)
         is_literal = self._options.is_literal
         merging = self._layout.merged_cells or ("first" if is_literal else "")
         if sheet.merged and merging != "first":
@@ -164,24 +169,29 @@ class SheetReader:
             untyped = []
         return FileNotation(kinds, untyped, layout, options, reread)
 
-    def _judged(self, rows: Iterable[Row], columns: list[int], extra: ExtraRows) -> Iterator[Row]:
+    def _judged(
+        self, rows: Iterable[Row], columns: list[int], extra: ExtraRows, further: FurtherTables
+    ) -> Iterator[Row]:
         """Skip the rows that hold no data, and note those that look so in `_problems`."""
-        layout, sums = self._layout, ColumnSums(len(columns))
+        layout, sums = self._layout, ColumnSums(len(columns), is_literal=self._options.is_literal)
         has_footer = layout.footer_rows is None and (
             layout.skips_title or not self._options.is_literal
         )
         tail: deque[tuple[Row, TextRow]] = deque()
+        table_starts: set[int] = set()
 
         def is_kept(text: TextRow, verdict: str = "") -> bool:
             line, fields = text
+            if not verdict and line in table_starts:
+                raise another_table(line)
             if not verdict and ("" in fields or fields[0] in extra.starts):
                 verdict = extra.judge(line, fields)
             if verdict and verdict != SKIPPED:
                 self._problems[line] = verdict
             return verdict != SKIPPED
 
-        for row in rows:
-            tail.append((row, _texts(row, columns)))
+        for each in further.noted(((row, _texts(row, columns)) for row in rows), table_starts):
+            tail.append(each)
             if len(tail) > FOOTER_ROWS_MAX * has_footer:
                 first, text = tail.popleft()
                 sums.add(text[1], sum(map(len, text[1])) + len(columns))

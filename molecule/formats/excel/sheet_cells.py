@@ -6,7 +6,7 @@ result from an empty cell. Import this module only after checking that the libra
 
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
-from functools import cache
+from functools import cache, cached_property
 from typing import Any, Final
 
 from openpyxl.cell.read_only import ReadOnlyCell
@@ -31,12 +31,16 @@ class Cell:
 
 
 _EMPTY: Final = Cell()
+_PLACEHOLDERS: Final = ("0", "0.0")
+"""The results that libraries save for a formula which they have not calculated."""
 
 
 class SheetCells:
     """The rows of a read-only sheet, each with its number and its cells from column A."""
 
-    def __init__(self, sheet: Any) -> None:
+    def __init__(self, sheet: Any, *, has_placeholders: bool = False) -> None:
+        """Set `has_placeholders` if no spreadsheet has calculated the workbook."""
+        self._has_placeholders = has_placeholders
         book = sheet.parent
         self._sheet = sheet
         self._parser = WorkSheetParser(
@@ -67,12 +71,15 @@ class SheetCells:
         strings, dates = self._parser.shared_strings, self._parser.date_formats
         cells: list[Cell] = []
         column, format_of = 0, self._format_of
+        placeholders = _PLACEHOLDERS if self._has_placeholders else ()
         for element in row:
             place, kind, style = element.get("r"), element.get("t", "n"), int(element.get("s") or 0)
             column = column_index_from_string(place.rstrip("0123456789")) if place else column + 1
             text = element.findtext(VALUE_TAG)
             if text and kind == "s":
                 cell = Cell(strings[int(text)], kind, style, format_of)
+            elif text in placeholders and kind != "b" and self._is_uncalculated(element, column):
+                cell = Cell("formula", "f")
             elif text and kind == "n" and style not in dates:
                 is_float = "." in text or "E" in text or "e" in text
                 cell = Cell(float(text) if is_float else int(text), kind, style, format_of)
@@ -84,6 +91,27 @@ class SheetCells:
                 cells += [_EMPTY] * (column - len(cells))
                 cells[column - 1] = cell
         return cells
+
+    def _is_uncalculated(self, element: Any, column: int) -> bool:
+        return element.find(FORMULA_TAG) is not None and column not in self._calculated_columns
+
+    @cached_property
+    def _calculated_columns(self) -> set[int]:
+        """The columns in which the writer has saved real results, so that its zeros are real."""
+        columns = set()
+        with self._sheet._get_source() as source:  # noqa: SLF001
+            for _, row in iterparse(source):
+                if row.tag != ROW_TAG:
+                    continue
+                column = 0
+                for cell in row:
+                    letters = cell.get("r", "").rstrip("0123456789")
+                    column = column_index_from_string(letters) if letters else column + 1
+                    is_formula = cell.find(FORMULA_TAG) is not None
+                    if is_formula and cell.findtext(VALUE_TAG, "") not in ("", *_PLACEHOLDERS):
+                        columns.add(column)
+                row.clear()
+        return columns
 
     def _other_cell(self, element: Any, style: int) -> Cell:
         parsed = self._parser.parse_cell(element)

@@ -20,6 +20,8 @@ _COVER_NAME: Final = re.compile(
     r"notes|deckblatt|hinweise",
     re.IGNORECASE,
 )
+_RECALCULATES: Final = re.compile(rb"""\sfullCalcOnLoad=["'](?:1|true)""")
+"""A library's request that Excel calculates all formulas when it opens the workbook."""
 _COVER_ROWS_MAX: Final = 30
 _PROGRESS_STRINGS: Final = 50_000
 
@@ -84,7 +86,9 @@ def sheet_rows(content: bytes, layout: ExcelLayout, options: ReadOptions) -> She
             f"only the sheet {sheet.title} is read, and not {names}; set layout.sheet to choose a "
             "sheet"
         )
-    rows, part = _numbered_rows(sheet), sheet._worksheet_path  # noqa: SLF001
+    has_placeholders = sheet.parent.calculation.fullCalcOnLoad and not options.is_literal
+    rows = _numbered_rows(sheet, has_placeholders=has_placeholders)
+    part = sheet._worksheet_path  # noqa: SLF001
     return Sheet(sheet.title, rows, skipped or 0, merged.get(part, ()))
 
 
@@ -111,7 +115,7 @@ def _values(row: Row) -> list[Any]:
 
 
 def _load_workbook(content: bytes, on_progress: Callable[[], None]) -> Any:
-    """Load a workbook as `openpyxl.load_workbook` does, with two corrections."""
+    """Load a workbook as `openpyxl.load_workbook` does, with three corrections."""
     openpyxl = import_openpyxl()
     constants = openpyxl.xml.constants
     reader = openpyxl.reader.excel.ExcelReader(
@@ -141,6 +145,11 @@ def _load_workbook(content: bytes, on_progress: Callable[[], None]) -> Any:
     reader.read_strings = read_strings
     reader.read()
     book = reader.wb
+    # openpyxl reports this request also for a workbook that does not make it.
+    settings = reader.archive.read(reader.parser.workbook_part_name)
+    book.calculation = openpyxl.workbook.properties.CalcProperties(
+        fullCalcOnLoad=_RECALCULATES.search(settings) is not None
+    )
     # openpyxl has no public way to declare further date formats.
     book._date_formats = set(book._date_formats) | {  # noqa: SLF001
         at
@@ -167,10 +176,10 @@ def open_sheet(
     return sheets[layout.sheet] if layout.sheet else (visible or list(sheets.values()))[0]
 
 
-def _numbered_rows(sheet: Any) -> Iterator[Row]:
+def _numbered_rows(sheet: Any, *, has_placeholders: bool = False) -> Iterator[Row]:
     from molecule.formats.excel.sheet_cells import SheetCells
 
-    return limited_rows(SheetCells(sheet))
+    return limited_rows(SheetCells(sheet, has_placeholders=has_placeholders))
 
 
 def limited_rows(rows: Iterable[Row]) -> Iterator[Row]:

@@ -28,13 +28,13 @@ from molecule.steps.data.stored_content import chunks_of, gathered, loads_stored
                 "the input must be a string.",
                 CHARSETS,
                 required=False,
-            ),
+            ).added_in("0.9.0", values=["cp932"]),
             "write": Field.choice(
                 "Charset of the output bytes; only `utf-16` gets a byte order mark "
                 "(little endian). If omitted, the output is a string.",
                 CHARSETS,
                 required=False,
-            ),
+            ).added_in("0.9.0", values=["cp932"]),
             "on_unmappable": Field.choice(
                 "Action for characters that the output charset lacks: fail, or replace "
                 "them with `?`.",

@@ -96,7 +96,7 @@ _TO_TEXT: Final[dict[str, Callable[[str], str]]] = {"html": html.unescape, "xml"
                 "`url`; base64 and hex output bytes.",
                 CHARSETS,
                 required=False,
-            ),
+            ).added_in("0.9.0", values=["cp932"]),
         },
         errors="`data`: the input is not valid in the `as` encoding or in `charset`.",
         slow=True,

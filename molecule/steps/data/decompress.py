@@ -76,7 +76,7 @@ _SUPPORTED_ZIP_METHODS: Final = (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED)
                 "Charset for turning the result into a string. By default, the output is bytes.",
                 CHARSETS,
                 required=False,
-            ),
+            ).added_in("0.9.0", values=["cp932"]),
             "bytes_max": Field.integer(
                 "Maximum decompressed size in bytes. Exceeding it is a `limit` error. With a limit "
                 "above 64 MiB, a large result is stored in parts, which rules out `charset` and "

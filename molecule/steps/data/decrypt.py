@@ -37,7 +37,7 @@ from molecule.steps.data.stored_content import input_content, load, size_of, unl
                 "Charset for turning the result into a string. By default, the output is bytes.",
                 CHARSETS,
                 required=False,
-            ),
+            ).added_in("0.9.0", values=["cp932"]),
             "from": FROM,
         },
         effect=None,

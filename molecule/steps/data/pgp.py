@@ -25,7 +25,7 @@ _UNPACKING_FIELDS: Final = {
         "Charset for turning the content into a string. By default, the output is bytes.",
         CHARSETS,
         required=False,
-    ),
+    ).added_in("0.9.0", values=["cp932"]),
     "bytes_max": Field.integer(
         "Maximum size of the content in bytes, after decompression.",
         default=16 * 1024 * 1024,

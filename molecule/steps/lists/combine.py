@@ -65,7 +65,7 @@ _TRIED_PARTS: Final = 16
             "separator": Field.text("Text between the documents, with `format: text`.", default=""),
             "charset": Field.choice(
                 "Character encoding of the output. Ignored for JSON.", CHARSETS, default="utf-8"
-            ),
+            ).added_in("0.9.0", values=["cp932"]),
             "layout": Field.layout(),
             "schema": SCHEMA,
         },

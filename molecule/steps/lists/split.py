@@ -83,7 +83,7 @@ _Part = tuple[Any, FieldTypes]
                 "attachment or an upload declares applies.",
                 records.CHARSETS,
                 default="utf-8",
-            ),
+            ).added_in("0.9.0", values=["cp932"]),
             "compression": Field.choice(
                 "Compression of a bytes document.", records.COMPRESSIONS, default="none"
             ),

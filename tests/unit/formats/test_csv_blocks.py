@@ -12,7 +12,7 @@ from molecule.formats.streaming.long_files import read_long
 
 ODD_FIELDS = [
     "", " ", "NA", " x ", '"a;b,c"', '"a""b"', '"two\nlines"', '"open', 'in"side', '"a"b', "\x1a",
-    "a\rb", "\0", "x" * 300, "1.250", '="07"', ' "q"', "\u2028", "\u00a0", "1,5", '""',
+    "a\rb", "\0", "x" * 300, "1.250", '="07"', ' "q"', "\u2028", "\u00a0", "1,5", '""', "4.1E+12",
 ]  # fmt: skip
 ODD_LINES = [
     "",
@@ -27,6 +27,8 @@ ODD_LINES = [
     "Total,,1",
     "id,name,amount",
     "Subtotal,,2",
+    "\nReturns,,",
+    "\nsite,town,land",
 ]
 LAYOUTS = [
     {}, {"nulls": [""]}, {"nulls": ["NA", ""]}, {"trim": True}, {"quote": "none"},

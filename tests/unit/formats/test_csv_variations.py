@@ -132,9 +132,8 @@ def test_a_second_table_does_not_replace_the_first():
 
 def test_commas_in_values_do_not_hide_the_delimiter():
     assert parse("id;sum, EUR\n1;12,50\n2;7\n").records[0] == {"id": "1", "sum, EUR": "12,50"}
-    outcome = parse("id,tags (a;b)\n1,x;y\n")
+    outcome = parse("id,tags (a;b)\n1,x;y\n", {"delimiter": ","})
     assert outcome.records == [{"id": "1", "tags (a;b)": "x;y"}]
-    assert "set layout.delimiter" in outcome.warnings
     assert "contains ','" in parse("a,b\n1,2\n", {"delimiter": ";"}).warnings
 
 
@@ -143,6 +142,9 @@ def test_commas_in_values_do_not_hide_the_delimiter():
     [
         ("a;b|c\n1;2|3\n", None, r"ambiguous: ';' gives 2 columns and '\|' gives 2; set layout"),
         ("a;b;c,d\n1;2;3,4\n", None, "ambiguous"),
+        ("id,tags (a;b)\n1,x;y\n", None, "ambiguous.*set layout.delimiter"),
+        ("Name;Betrag, EUR\nMeier;12,50\n", None, "ambiguous"),
+        ("Meier;12,50\nKurz;3,20\n", {"header": False, "columns": ["a", "b"]}, "ambiguous"),
         ("a,b,a\n1,2,3\n", None, "line 1: 2 columns have the name 'a'"),
         (",a\n0,x\n", None, "column 1 has values but no name"),
         ("a,c\n", {"columns": ["a", "b"]}, "missing: 'b'; unknown: 'c'"),
@@ -155,6 +157,36 @@ def test_commas_in_values_do_not_hide_the_delimiter():
 def test_a_refusal_names_the_cause(content, layout, message):
     with pytest.raises(UnreadableInput, match=message):
         parse(content, layout, record_bytes_max=200)
+
+
+@pytest.mark.parametrize(
+    ("content", "layout", "record"),
+    [
+        ("a;b, EUR\nx;12,50\n", {"kinds": {"b, EUR": "decimal"}}, {"a": "x", "b, EUR": 12.5}),
+        ("a,b;c\n1,x;y\n", {"columns": ["a", "b;c"]}, {"a": "1", "b;c": "x;y"}),
+        ('a,"b;c"\n1,"x;y"\n', None, {"a": "1", "b;c": "x;y"}),
+        (
+            "x;1,5;2,5\n",
+            {"header": False, "columns": list("abc"), "kinds": {"b": "decimal"}},
+            {"a": "x", "b": 1.5, "c": "2,5"},
+        ),
+    ],
+)
+def test_the_only_delimiter_that_fits_is_used(content, layout, record):
+    assert parse(content, layout) == Outcome([record], {}, "")
+
+
+def test_a_file_without_rows_has_no_records():
+    for content in ("", "\ufeff", "\n"):
+        assert parse(content, {"header": False, "columns": ["a", "b"]}) == Outcome([], {}, "")
+
+
+def test_japanese_windows_has_a_charset_of_its_own():
+    content = "名前,表\n髙橋①,㈱\n".encode("cp932")
+    records = parse(content, charset="cp932").records
+    assert records == [{"名前": "髙橋①", "表": "㈱"}]
+    with pytest.raises(UnreadableInput, match="such as cp932"):
+        parse(content, charset="shift_jis")
 
 
 def test_an_extra_field_is_never_dropped():

@@ -25,6 +25,7 @@ from molecule.formats.records import (
     UnreadableInput,
 )
 from molecule.formats.writing import write
+from molecule.migrations.split_batches import readers_of
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
 
@@ -227,11 +228,26 @@ def test_a_formula_whose_result_is_the_empty_string_is_an_empty_cell() -> None:
         ("000", "1067"),
         ("000\\-000", "001-067"),
         ('"D-"00000', "D-01067"),
-        ("0.00", "1067"),
+        ("0.00", "1067.00"),
+        ("#,##0.0 [$€-407];[Red]-0", "1067.0"),
+        ("00000.0", "01067.0"),
+        ("00000_ ", "01067"),
+        ("[$-407]00000", "01067"),
+        ("[<=99999]00000;00000\\-0000", "01067"),
+        ("[<=999]000;000\\-000", "001-067"),
+        ('0#" "##" "##', "0 10 67"),
+        ("0 #/#", "1067"),
+        ("0%", "1067"),
     ],
 )
 def test_a_text_column_keeps_the_digits_that_excel_shows(form: str, shown: str) -> None:
     assert values(a_book(["zip"], [1067], form=form), kinds={"zip": "text"}) == [{"zip": shown}]
+
+
+def test_a_text_column_gains_places_but_loses_no_digits() -> None:
+    book = a_book(["sku"], [1.1], [-1.1], [1.125], form="0.00")
+    shown = [row["sku"] for row in values(book, kinds={"sku": "text"})]
+    assert shown == ["1.10", "-1.10", "1.125"]
 
 
 TABLE = [["id", "customer", "town"], [1, "Ann", "Halle"], [2, "Bob", None]]
@@ -357,6 +373,38 @@ def test_a_formula_has_the_result_that_was_saved() -> None:
     book.add_vba_project(io.BytesIO(b"\xd0\xcf\x11\xe0 never run"), is_stream=True)
     book.close()
     assert values(packed.getvalue()) == [{"sum": 42, "text": "there"}]
+
+
+def with_results(*results: int) -> bytes:
+    """Return a workbook with formulas, for which XlsxWriter saves 0 unless it gets a result."""
+    packed = io.BytesIO()
+    with xlsxwriter.Workbook(packed) as book:
+        sheet = book.add_worksheet()
+        sheet.write_row(0, 0, ["n", "result"])
+        for row, result in enumerate(results, start=1):
+            sheet.write_number(row, 0, 0)
+            sheet.write_formula(row, 1, "=ROW()-2", None, result)
+    return packed.getvalue()
+
+
+def test_the_zero_of_a_formula_counts_only_if_it_was_calculated() -> None:
+    bad = bad_records(with_results(0, 0))
+    assert [place for place, _ in bad] == ["Sheet1!B2", "Sheet1!B3"]
+    assert "recalculate and save" in bad[0][1]
+    assert values(with_results(0, 1)) == [{"n": 0, "result": 0}, {"n": 0, "result": 1}]
+    calculated = changed(with_results(0), "xl/workbook.xml", ' fullCalcOnLoad="1"', "")
+    assert values(calculated) == [{"n": 0, "result": 0}]
+
+
+def test_a_stored_batch_keeps_its_cells() -> None:
+    def stored(content: bytes, **layout: Any) -> list[Any]:
+        readers = readers_of({"legacy": False})
+        options = ReadOptions("excel", layout=read_layout("excel", layout), readers=readers)
+        return [one.value for one in read([content], options)]
+
+    assert stored(with_results(0)) == [{"n": 0, "result": 0}]
+    for form, shown in (("0.00", "7"), ("000_ ", "7"), ("00\\-0;@", "00-7")):
+        assert stored(a_book(["a"], [7], form=form), kinds={"a": "text"}) == [{"a": shown}]
 
 
 def test_a_wrong_declared_dimension_does_not_cut_rows_off() -> None:

@@ -12,6 +12,7 @@ import pytest
 from molecule.formats.layouts import read_layout
 from molecule.formats.reading import read
 from molecule.formats.records import BadRecord, ReadOptions, RecordBlock, UnreadableInput
+from molecule.formats.resumable_reading import Mark, ResumableRecords
 from molecule.formats.schemas.json_schema import Schema
 from molecule.model.errors import InvalidConfig
 from tests.unit.formats.test_excel import a_book, saved
@@ -131,7 +132,7 @@ def test_totals_above_notes_are_no_records(format_, count, notes):
     ("last", "reason"),
     [
         ([None, None, "sum"], "total"),
-        (["Gesamtergebnis", None, "sum"], "total"),
+        (["Endbestand", None, "sum"], "total"),
         (["Prices exclude VAT"], "a note"),
         (["A9", None, 1], ""),
         (["A9", "x", "sum"], ""),
@@ -157,6 +158,10 @@ def test_a_last_row_that_is_no_record_is_invalid_whatever_its_label(format_, cou
         [["A", "x", 0], ["B", "x", 0], ["C", None, 0]],
         [["Acme Trading Company"], ["B", "x", 1], ["Nut and Bolt Works"]],
         [["A", "x", "n/a"], ["B", "x", 1], ["C", "x", 2]],
+        [["Ann", "x", 100], ["Bob", "x", 200], ["Cy", "x", 300]],
+        [["Ann", "x", 0], ["Bob", "x", 19.99], ["Cy", "x", 0], ["Di", "x", 19.99]],
+        [["Ann", "x", 10.5], ["Bob", "x", 20.25], ["Ann", "x", 30.75]],
+        [["Shell", "x", 10.5], ["BP", "x", 20.25], ["Total Energies", "x", 7]],
     ],
 )
 def test_records_that_resemble_extra_rows_stay(format_, rows):
@@ -182,6 +187,94 @@ def test_an_extra_row_between_records_is_skipped_or_invalid(format_, count, row,
     if reason:
         assert reason in values.pop(count)
     assert [one["sku"] for one in values] == [one[0] for one in rows] * 3
+
+
+@BOTH
+@pytest.mark.parametrize("count", [1, 250])
+@pytest.mark.parametrize("sign", ["", "$"])
+@pytest.mark.parametrize(
+    ("label", "is_skipped"),
+    [("Total EUR", True), ("Gesamtergebnis", True), ("合計", True), ("Yhteensä", False)],
+)
+def test_a_last_row_of_sums_is_no_record(format_, count, sign, label, is_skipped):
+    rows = [["Ann", f"{sign}10.5"], ["Bob", f"{sign}20.25"], ["Cy", f"{sign}1"]] * count
+    content = a_file(format_, ["name", "amount"], *rows, [label, f"{sign}{31.75 * count}"])
+    values, warnings = outcome(format_, content, in_blocks=True)
+    if is_skipped:
+        assert "holds the column totals" in warnings
+    else:
+        assert "set layout.footer_rows to 1" in values.pop()
+    assert [list(one.values()) for one in values] == rows
+
+
+@BOTH
+@pytest.mark.parametrize(
+    "rows",
+    [
+        [["Shell", 1, 2], ["BP", 1, 2], ["Eni", 1, 2], ["Total Energies", 3, 6]],
+        [["Ann", 1, 10.5], ["Total EUR", 1, 10.5]],
+        [["Ann", 1, -10.5], ["Bob", 2, 20.25], ["Cy", 3, 1], ["Saldo", "EUR", 10.75]],
+    ],
+)
+def test_a_doubtful_sum_is_invalid(format_, rows):
+    *records, last = outcome(format_, a_file(format_, ["name", "n", "amount"], *rows))[0]
+    assert (len(records), "looks like a row of totals" in last) == (len(rows) - 1, True)
+
+
+def test_a_sum_is_found_after_resuming():
+    start = b"name,amount\n" + b"Ann,1.25\n" * 500
+    content = start + b"Bob,1\nSaldo,626\n"
+    mark = Mark(len(start), 501, 500)
+    record, total = ResumableRecords(lambda at: iter([content[at:]]), ReadOptions("csv"), mark)
+    assert (record.value["name"], "a row of totals" in total.reason) == ("Bob", True)
+
+
+@BOTH
+@pytest.mark.parametrize("count", [2, 300, 307])
+@pytest.mark.parametrize(
+    "second", [[["site", "town"], ["W1", "Bonn"]], [["Returns"], ["sku", "qty"], ["C", 3]]]
+)
+def test_a_second_table_is_not_appended(format_, count, second):
+    rows = [[f"A{at}", 2] for at in range(count)]
+    content = a_file(format_, ["sku", "qty"], *rows, [], *second)
+    with pytest.raises(UnreadableInput, match=r"starts another table.*footer_rows"):
+        outcome(format_, content, in_blocks=True)
+    assert len(outcome(format_, content, in_blocks=True, footer_rows=len(second))[0]) == count
+    assert len(outcome(format_, content, footer_rows=0)[0]) == count + 2
+
+
+@BOTH
+@pytest.mark.parametrize("preamble", [[["Account", 12345], ["Currency", "EUR"]], [["For", "Ann"]]])
+def test_a_preamble_as_wide_as_the_table_is_no_header(format_, preamble):
+    content = a_file(format_, *preamble, [], ["day", "amount"], ["2026-01-23", "-7"])
+    line, options = len(preamble) + 2, ReadOptions(format_, layout=read_layout(format_, None))
+    with pytest.raises(UnreadableInput, match=f"line {line} starts another table.*first_row"):
+        next(read([content], options))
+    assert outcome(format_, content, first_row=line)[0] == [{"day": "2026-01-23", "amount": "-7"}]
+
+
+@BOTH
+@pytest.mark.parametrize("row", [["Cy", 7], ["Cy", "n/a"], ["Cy", "X1"], ["Cy"], ["name", "n"]])
+def test_a_blank_line_may_separate_records(format_, row):
+    content = a_file(format_, ["name", "n"], ["Ann", 1], ["Bob", 4], [], row, ["Di", 2])
+    names = [one["name"] for one in outcome(format_, content)[0]]
+    assert names == ["Ann", "Bob", *{row[0]} - {"name"}, "Di"]
+
+
+@pytest.mark.parametrize("kind", [None, "text", "integer", "decimal"])
+@pytest.mark.parametrize("before", [0, 300])
+def test_a_code_that_has_lost_digits_is_invalid(kind, before):
+    rows = [["A", 4006381333931]] * before + [["B", "4.00638E+12"]] + [["C", 7]] * 20
+    settings = {"kinds": {"ean": kind}} if kind else {}
+    values, _ = outcome("csv", a_file("csv", ["sku", "ean"], *rows), in_blocks=True, **settings)
+    assert "column 'ean': '4.00638E+12' has lost digits" in values.pop(before)
+    assert [one["sku"] for one in values] == ["A"] * before + ["C"] * 20
+
+
+@pytest.mark.parametrize(("other", "kind"), [("7", "float"), ("2.5E-03", "decimal")])
+def test_a_measurement_may_have_an_exponent(other, kind):
+    values, _ = outcome("csv", f"n\n1.5E+12\n{other}\n".encode(), kinds={"n": kind})
+    assert values[0] == {"n": 1_500_000_000_000}
 
 
 @BOTH

@@ -110,7 +110,7 @@ def test_a_stored_version_is_held_if_a_workbook_may_give_other_keys(format_, is_
         f"{{id: rows, type: split, format: {format_}}}, {{id: new, type: dedup, key: id}}", 2
     )
     old, new = (process_packages.with_marks_of_age(content, at, {12: 1, 13: 9}) for at in (5, 10))
-    assert ("shows leading zeros" in opened(old).hold) == is_held
+    assert ("its format adds zeros" in opened(old).hold) == is_held
     assert not opened(new).hold
 
 

@@ -141,7 +141,7 @@ FIELDS: Final[Mapping[str, Field]] = {
     ),
     "charset": Field.choice(
         "Character encoding of the files. Ignored for JSON.", records.CHARSETS, default="utf-8"
-    ),
+    ).added_in("0.9.0", values=["cp932"]),
     "compression": Field.choice("Compression of the files.", records.COMPRESSIONS, default="none"),
     "members": MEMBERS,
     "layout": Field.layout(),

@@ -23,6 +23,7 @@ const CHARSETS = [
   { value: "windows-1252", label: "Western European (Windows-1252)" },
   { value: "windows-1250", label: "Central European (Windows-1250)" },
   { value: "windows-1251", label: "Cyrillic (Windows-1251)" },
+  { value: "cp932", label: "Japanese (Windows-932)" },
   { value: "shift_jis", label: "Japanese (Shift JIS)" },
   { value: "utf-16", label: "UTF-16" },
 ];
