@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from molecule.data.rows.columns import Column
-from molecule.model.types.field_types import Family, FieldTypes, is_binary, parse
+from molecule.model.types.field_types import Family, FieldTypes, is_binary, is_decimal, parse
 from molecule.model.types.typed_values import TypedString, tagged, unwrapped
 
 _BASE64: Final = re.compile(r"[A-Za-z0-9+/]{2,}+={1,2}|[A-Za-z0-9+/]{16,}+")
@@ -31,6 +31,21 @@ def marked_column(column: Column) -> Column:
     marked = Column(list(map(_marked, column.values, types)), declared=column.declared)
     marked.mixed = column.mixed
     return marked
+
+
+def with_marked_decimals(row: Mapping[str, Any], types: FieldTypes) -> dict[str, Any]:
+    """Return a statement's parameters with tags on the strings that are decimal numbers."""
+    return {
+        name: tagged(value, types[name])
+        if type(value) is str and is_decimal(types.get(name, ""))
+        else value
+        for name, value in row.items()
+    }
+
+
+def is_decimal_string(value: Any) -> bool:
+    """Return whether a value is a string that is tagged as a decimal number."""
+    return type(value) is TypedString and is_decimal(value.declared)
 
 
 def is_encoded_bytes(value: Any) -> bool:

@@ -9,7 +9,11 @@ from typing import Any, Final
 from molecule.component.batches.mapping import map_rows
 from molecule.component.config import Config
 from molecule.component.contract import Request, StepContext
-from molecule.connector_base.sql.encoded_bytes import marked_column, marked_row
+from molecule.connector_base.sql.encoded_bytes import (
+    marked_column,
+    marked_row,
+    with_marked_decimals,
+)
 from molecule.data.rows.row_batches import Rows
 from molecule.expression.expression import Expressions, data_error
 from molecule.model.document import Document
@@ -34,6 +38,9 @@ class Statement:
     An environment supplies the database, so a step first has the statement in any dialect in which
     it is valid. Only the result of `in_dialect` may be sent.
     """
+
+    branches: tuple[Statement, Sequence[Mapping[str, Any]]] | None = None
+    """The query and the keys from which `union` has made this statement."""
 
     def __init__(self, config: Config) -> None:
         source = config.text("statement")
@@ -126,10 +133,12 @@ class Statement:
                 parts[-1] = parts[-1][0], parts[-1][1] + branch.head
             else:
                 head += branch.head
-            parts += ((f"k{index}_{name}", following) for name, following in branch.placeholders)
-            values.update({f"k{index}_{name}": value for name, value in key.items()})
+            parts += (
+                (branch_name(index, name), following) for name, following in branch.placeholders
+            )
+            values.update({branch_name(index, name): value for name, value in key.items()})
         union = self._joined(head, parts)
-        union.is_select = True
+        union.is_select, union.branches = True, (self, keys)
         return union, values
 
     def wrapped(self, before: str, after: str) -> Statement:
@@ -168,7 +177,7 @@ class Statement:
 
     def values(self, document: Document, context: StepContext) -> dict[str, Any]:
         """Return the value of each placeholder."""
-        return parameter_values(self._parameters, document, context)
+        return with_marked_decimals(*typed_parameters(self._parameters, document, context))
 
     def request(self, document: Document, context: StepContext) -> Request:
         """Return a request with the value and the type of each placeholder."""
@@ -182,6 +191,11 @@ class Statement:
             return None
         columns = outcome.rows.fields()
         return rows.with_columns({name: marked_column(one) for name, one in columns.items()})
+
+
+def branch_name(index: int, name: str) -> str:
+    """Return the name that a placeholder has in a branch of `Statement.union`."""
+    return f"k{index}_{name}"
 
 
 def parameter_values(

@@ -11,6 +11,7 @@ from molecule.component.data_flow import DataFlow, Extent, Records
 from molecule.component.purposes import Purpose
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
+from molecule.connector_base.sql.encoded_bytes import with_marked_decimals
 from molecule.connector_base.sql.statement import Statement
 from molecule.connectors.sql import time_rules
 from molecule.connectors.sql.bulk.lookups import Lookups, Pace
@@ -151,7 +152,10 @@ class SqlLookup(CoreCapabilities, standard=True):
     def prepare_rows(self, rows: Rows, context: StepContext) -> Rows | None:
         """Return the request bodies of a batch of documents."""
         keys = self._statement.values_of_batch(rows, context)
-        return keys and rows.with_columns({"keys": Column([[key] for key in keys.values()])})
+        if not keys:
+            return keys
+        marked = map(with_marked_decimals, keys.values(), keys.row_types())
+        return rows.with_columns({"keys": Column([[key] for key in marked])})
 
     @with_time_rules
     async def perform_rows(self, client: Sql, rows: Rows, call: CallContext) -> Reply:

@@ -4,7 +4,6 @@ import asyncio
 import time
 from collections.abc import Iterable, Mapping
 from copy import copy
-from functools import partial
 from itertools import compress
 from typing import Any, Final, Self
 
@@ -21,7 +20,6 @@ from molecule.connectors.sql import time_rules
 from molecule.connectors.sql.bulk.reading import read_all
 from molecule.connectors.sql.bulk.result_sink import PAGE_ROWS, too_many_rows
 from molecule.connectors.sql.connector import Sql
-from molecule.connectors.sql.dialects import doubts
 from molecule.connectors.sql.dialects.keyword_checks import takes_session_lock
 from molecule.connectors.sql.polling.incremental import FIELDS, Cursor, IncrementalLoad, Start
 from molecule.connectors.sql.prepared.statements import prepare_ahead, read_at_most
@@ -45,8 +43,8 @@ _LOOKUP_S_MAX: Final = 1.0
         summary="Run a query for each document, and output its rows.",
         fields={
             "statement": Field.text(
-                "SQL query with `:name` placeholders. If columns share a name, only the "
-                "last is output; rename the columns with `AS`."
+                "SQL query with `:name` placeholders. If columns share a name and their values "
+                "differ, the step fails; rename the columns with `AS`."
             ),
             "parameters": Field.mapping("Map of placeholder names to expressions.", required=False),
             "rows": ROWS,
@@ -94,14 +92,10 @@ class SqlQuery(CoreCapabilities, standard=True):
         self.takes_session_lock = takes_session_lock(self._statement.text)
         self.refusal = control_statements.refusal(self._statement)
         self._rows = config.text("rows")
-        self._names: list[str] = []
-        """The column names of a recent result, which may repeat."""
         self.cursor: Cursor | None = Cursor.of(config, self._statement)
         self.repeats_from: Start | None = None
         if self.cursor is None:
             self.transaction_role = control_statements.role_of_query(self._statement)
-            sql = self._statement.text.code
-            self.find_doubts = partial(doubts.of_query, sql, self._names)
         self.reads_batches = self._rows == "each"
         self._is_lookup = False
         """Whether the last result was short and quick. The next one is then fetched with fewer
@@ -138,7 +132,6 @@ class SqlQuery(CoreCapabilities, standard=True):
         builder, values = call.list_builder, request.body
         if builder is None or not self.reads_batches:
             rows = await _read_in_memory(client, statement, values, call)
-            self._names[:] = rows.names
             return Reply(
                 shape_output(list(rows), self._rows), f"{len(rows)} rows", types=rows.shared_types()
             )
@@ -149,17 +142,15 @@ class SqlQuery(CoreCapabilities, standard=True):
             if was_lookup:
                 few = await read_at_most(client, statement, values, call, limit, with_sizes=True)
                 if few is not None and all(each is few.types for each in few.row_types()):
-                    count, self._names[:] = len(few), few.names
+                    count = len(few)
                     return Reply(tuple(few), f"{count} rows", types=few.types)
-            output, count = await read_all(
-                client, statement, values, call, builder=builder, names=self._names
-            )
+            output, count = await read_all(client, statement, values, call, builder=builder)
         finally:
             is_short = was_lookup if count is None else count <= builder.size.short_list_max
             spent_s = time.monotonic() - started_s - client.network_allowance_s
             self._is_lookup = is_short and spent_s < _LOOKUP_S_MAX
         if self._is_lookup and not was_lookup:
-            await prepare_ahead(client, statement, call, limit, with_sizes=True)
+            await prepare_ahead(client, statement, values, call, limit, with_sizes=True)
         return Reply(output, f"{count} rows")
 
     def declared_structure(self, client: Sql, reply: Reply) -> dict[str, Any] | None:

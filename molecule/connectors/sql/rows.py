@@ -5,6 +5,7 @@ from collections.abc import Collection
 from typing import TYPE_CHECKING, Any, Final
 
 from molecule.component.spec import Field
+from molecule.connectors.sql.dialects import repeated_columns
 from molecule.connectors.sql.dialects.base import (
     Dialect,
     split_table_name,
@@ -59,6 +60,9 @@ async def read_rows(
         rows = result.fetchmany(_BATCH_ROWS)
         if len(converted) + len(rows) > rows_max:
             return None
+        if len(set(names)) < len(names):
+            for row in rows:
+                repeated_columns.check_row(names, map(dialect.document_value, row))
         converted += [
             dict(zip(names, map(dialect.document_value, row), strict=True)) for row in rows
         ]

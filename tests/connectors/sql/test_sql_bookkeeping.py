@@ -119,7 +119,7 @@ async def test_a_query_stops_fetching_at_rows_max(database, client):
     async with refused("more than 10000 rows", ErrorClass.LIMIT):
         await query(client, "SELECT a.id FROM t a, t b, t c; -- 8,000,000,000 rows")
     rows = await query(
-        client, "SELECT 0 AS id, a.id FROM t a, t b WHERE b.id < 5 ORDER BY a.id DESC -- all"
+        client, "SELECT a.id, a.id FROM t a, t b WHERE b.id < 5 ORDER BY a.id DESC -- all"
     )
     assert (len(rows), rows[0], rows[-1]) == (10_000, {"id": 1999}, {"id": 0})
 

@@ -10,7 +10,7 @@ from molecule.config import Limits
 from molecule.data.rows.row_batches import Rows
 from molecule.rehearsal import suite
 from molecule.rehearsal.mock_targets import MockTargets
-from tests.components.builders import a_call, a_client, a_context, a_document, a_step
+from tests.components.builders import a_call, a_client, a_step
 from tests.unit.definition.mistakes.test_beginner_mistakes import repository
 from tests.unit.rehearsal.case_runner import REGISTRY
 
@@ -75,13 +75,3 @@ async def test_one_miss_in_a_batch_is_a_doubt(client, email, codes):
     rows = Rows.of_values([{"e": "ann"}, {"e": email}])
     reply = await operation.perform_rows(client, rows, a_call())
     assert [one.code for one in operation.find_doubts(reply)] == codes
-
-
-@pytest.mark.parametrize(("columns", "count"), [("*", 1), ("a.email, b.email, a.tier", 0)])
-async def test_a_column_that_another_replaces_is_a_doubt(client, columns, count):
-    statement = f"SELECT {columns} FROM people a JOIN people b ON a.email = b.email"
-    operation = a_step(f"type: sql.query\nconnection: w\nstatement: {statement}").component
-    request = operation.prepare(a_document({}), a_context())
-    reply = await operation.perform(client, request, a_call())
-    found = [one.what for one in operation.find_doubts(reply)]
-    assert found == ["several columns are named `tier`, and only the last is output"] * count

@@ -130,7 +130,7 @@ async def test_copied_values_equal_fetched_ones(client, type_, texts, arrow_from
     monkeypatch.setattr(postgresql_reads, "_ARROW_BYTES_MIN", arrow_from)
     values = {f"p{at}": text for at, text in enumerate([*texts, None])}
     rows = ", ".join(f"(CAST(:{name} AS text))" for name in values)
-    sql = f"SELECT 1 AS v, 2 AS w, t::{type_} AS v FROM (VALUES {rows}) r(t) -- the end"
+    sql = f"SELECT t::{type_} AS v, 2 AS w, t::{type_} AS v FROM (VALUES {rows}) r(t) -- the end"
     assert repr((await streamed(client, sql, **values))[0]) == repr(
         await query(client, sql, **values)
     )

@@ -225,7 +225,7 @@ async def test_a_prepared_write_replaces_a_silent_session(client, server, monkey
 
 
 async def test_a_repeated_query_keeps_its_order_and_rows_of_nulls(client):
-    sql = "SELECT 0 AS a, column1 AS a FROM (VALUES (1), (NULL), (2)) AS v ORDER BY 2 DESC"
+    sql = "SELECT column1 AS a, column1 AS a FROM (VALUES (1), (NULL), (2)) AS v ORDER BY 2 DESC"
     for _ in range(3):
         rows = await query(client, sql)
         assert rows == [{"a": None}, {"a": 2}, {"a": 1}]

@@ -47,11 +47,10 @@ async def read_all(
     builder: ListBuilder,
     observe: Observer | None = None,
     transform: Callable[[Mapping[str, Column]], Mapping[str, Column]] | None = None,
-    names: list[str] | None = None,
 ) -> tuple[tuple[Any, ...], int]:
     """Return the values for the reply and the number of rows that were read.
 
-    `observe` sees every page, and `names` receives the name of each column.
+    `observe` sees every page.
     """
     timeouts, until_s = call.rolling_timeouts, time.monotonic() + call.timeout_s
 
@@ -79,8 +78,6 @@ async def read_all(
             await connection.execution_options(**{SINK_OPTION: sink})
             await client.dialect.run_statement(connection, statement, values)
             session = None
-        if names is not None:
-            names[:] = sink.names
         return await sink.finish(), sink.count
     finally:
         sink.close()

@@ -5,6 +5,7 @@ from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from typing import Any, Final
 
+from molecule.connectors.sql.dialects import repeated_columns
 from molecule.data.lists.list_builder import ListBuilder
 from molecule.data.rows import json_nulls
 from molecule.data.rows.columns import Column
@@ -60,8 +61,6 @@ class ResultSink:
         self._discarded_batches = 0
         self._on_page = on_page
         self.count = 0
-        self.names: Sequence[str] = ()
-        """The name of each column, including those that a later one replaces."""
 
     async def add(self, convert: Callable[[], Page]) -> None:
         """Wait for the previous page, and start converting this one."""
@@ -74,7 +73,6 @@ class ResultSink:
     ) -> None:
         """Add a page of the driver's rows."""
         await self._release_first_page()
-        self.names = names
         convert = partial(self._by_column, names, types, rows)
         if rows and self._running is None and len(rows) < PAGE_ROWS:
             self._only_page = convert
@@ -126,12 +124,13 @@ class ResultSink:
         self._builder.add_columns(columns, count, size_bytes)
 
     def _by_column(self, names: Sequence[str], types: Sequence[str], rows: Sequence[Any]) -> Page:
-        columns = {}
+        columns = []
         for name, declared, cells in zip(names, types, zip(*rows, strict=True), strict=True):
             is_unchanged = set(map(type, cells)) <= _UNCHANGED_TYPES
-            columns[name] = (
+            column = (
                 Column(list(cells), declared=declared)
                 if is_unchanged
                 else json_nulls.column_of(cells, declared, list(map(self._document_value, cells)))
             )
-        return columns, len(rows)
+            columns.append((name, column))
+        return repeated_columns.by_name(columns), len(rows)

@@ -4,7 +4,7 @@ The database's answer decides whether it has. The SQL text only excuses a miss.
 """
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from typing import Final
 
 from molecule.component.contract import Reply
@@ -17,12 +17,6 @@ _PARAMETER: Final = re.compile(r"(?<!:):\w")
 _JOINED: Final = re.compile(r"(?i)\b(?:JOIN|LIMIT)\b")
 _GUARD: Final = re.compile(r"(?i)(?<!-)[<>]|!=|\b(?:NOT|BETWEEN|EXISTS)\b")
 """A condition that selects by state or by age, and so is meant to match nothing at times."""
-
-
-def of_query(sql: str, names: Sequence[str], _: Reply) -> Iterator[Doubt]:
-    """Yield the doubt about a query with the columns `names`. `sql` has no strings or comments."""
-    if len(set(names)) < len(names):
-        yield from _of_repeated_columns(sql, names)
 
 
 def of_write(sql: str, reply: Reply) -> Iterator[Doubt]:
@@ -55,14 +49,3 @@ def of_write(sql: str, reply: Reply) -> Iterator[Doubt]:
 def _split(sql: str) -> tuple[str, str]:
     head, *conditions = _WHERE.split(sql)
     return head, " AND ".join(conditions)
-
-
-def _of_repeated_columns(sql: str, names: Sequence[str]) -> Iterator[Doubt]:
-    # Both columns of a join's key have the same value.
-    keys = re.findall(
-        r"\.(\w+)\s*=\s*\w+\.\1\b(?!\s*[-+*|])", sql.lower().replace('"', "").replace("`", "")
-    )
-    repeated = dict.fromkeys(name for name in names if names.count(name) > 1)
-    if lost := [f"`{name}`" for name in repeated if name.lower() not in keys]:
-        what = f"several columns are named {', '.join(lost[:5])}, and only the last is output"
-        yield Doubt("repeated_column", what, "list the columns, and rename them with `AS`")

@@ -44,7 +44,7 @@ _TIMEOUT_STATES: Final = ("55P03", "57014")
 
 
 class OutdatedError(Exception):
-    """A table has changed since the statement was prepared."""
+    """A table, or the type of a value, has changed since the statement was prepared."""
 
 
 class PreparedCall[Plan, Result](Protocol):

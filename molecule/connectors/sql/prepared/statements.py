@@ -24,7 +24,9 @@ from molecule.connectors.sql.dialects.first_rows import FirstRows
 from molecule.connectors.sql.dialects.interception import Interception
 from molecule.connectors.sql.dialects.postgresql.catalog_types import TEXT, PostgresqlType
 from molecule.connectors.sql.dialects.postgresql.dialect import Postgresql
+from molecule.connectors.sql.dialects.postgresql.number_parameters import own_types
 from molecule.connectors.sql.dialects.postgresql.parameters import (
+    ParameterTypes,
     key_arrays,
     lateral_join,
     parameter_text,
@@ -94,18 +96,24 @@ async def read_at_most(
     if spent_s < _QUICK_S + client.network_allowance_s:
         client.recent_calls.add(query.key)
         if is_first:
-            await prepare_ahead(client, statement, call, limit, with_sizes=with_sizes)
+            await prepare_ahead(client, statement, values, call, limit, with_sizes=with_sizes)
     else:
         client.recent_calls.discard(query.key)
     return rows
 
 
 async def prepare_ahead(
-    client: Sql, statement: Statement, call: CallContext, limit: int, *, with_sizes: bool
+    client: Sql,
+    statement: Statement,
+    values: Mapping[str, Any],
+    call: CallContext,
+    limit: int,
+    *,
+    with_sizes: bool,
 ) -> None:
     """Prepare an API's query that has proved quick, so that the next request need not."""
     if statement.is_select and callers.current().is_interactive:
-        query = _Preparation(statement, {}, limit, with_sizes)
+        query = _Preparation(statement, values, limit, with_sizes)
         client.recent_calls.add(query.key)
         # The call has its result already, which neither a failure nor a delay may cost it.
         with suppress(StepError):
@@ -146,7 +154,7 @@ async def execute(
 
 class _QueryPlan(NamedTuple):
     prepared: Any
-    parameters: _Types
+    parameters: ParameterTypes
     names: list[str]
     types: FieldTypes
     needs_rollback: bool
@@ -163,15 +171,20 @@ class _Query:
     def key(self) -> Hashable:
         return self.statement.source, self.limit, self.with_sizes
 
+    @property
+    def _parameter_rows(self) -> Sequence[Mapping[str, Any]]:
+        return [self.values]
+
     def _sql(self, parameters: _Types) -> str:
         return _cast_sql(self.statement, parameters)
 
-    def _arguments(self, parameters: _Types) -> Sequence[str | None] | None:
+    def _arguments(self, parameters: ParameterTypes) -> Sequence[str | None] | None:
         is_widened = widened(self.statement, parameters, [self.values])
         return None if is_widened else _texts(self.values, parameters)
 
     async def plan(self, session: Session) -> _QueryPlan | None:
-        parameters = await session.dialect.parameter_types(session.connection, self.statement)
+        own = own_types(self._parameter_rows, self._parameter_rows[0])
+        parameters = await session.dialect.parameter_types(session.connection, self.statement, own)
         if any(type_.has_fields for type_ in parameters.values()):
             return None
         is_current = current_check(len(parameters) + 1)
@@ -194,6 +207,8 @@ class _Query:
     async def run(
         self, session: Session, plan: _QueryPlan
     ) -> tuple[TypedRows | None, float] | None:
+        if not plan.parameters.suits(self._parameter_rows):
+            raise OutdatedError
         texts, started_s = self._arguments(plan.parameters), time.monotonic()
         if texts is None:
             return None
@@ -213,7 +228,8 @@ class _Query:
         self, dialect: Postgresql, connection: "AsyncConnection"
     ) -> TypedRows | None:
         """Run the query once in an open transaction, and report the sizes of its types."""
-        parameters = dict(await dialect.parameter_types(connection, self.statement))
+        own = own_types([self.values], self.values)
+        parameters = await dialect.parameter_types(connection, self.statement, own)
         parameters |= widened(self.statement, parameters, [self.values])
         texts = [parameter_text(name, self.values[name], one) for name, one in parameters.items()]
         sql = _LIMITED.format(sql=_cast_sql(self.statement, parameters), limit=self.limit + 1)
@@ -250,12 +266,16 @@ class _JoinedQuery(_Query):
     def key(self) -> Hashable:
         return self.statement.source, self.column
 
+    @property
+    def _parameter_rows(self) -> Sequence[Mapping[str, Any]]:
+        return self.keys
+
     def _sql(self, parameters: _Types) -> str:
         joined, _ = lateral_join(self.statement, parameters, (), self.column)
         return _cast_sql(joined, dict.fromkeys(parameters, TEXT))
 
-    def _arguments(self, parameters: _Types) -> Sequence[str] | None:
-        if widened(self.statement, parameters, self.keys):
+    def _arguments(self, parameters: ParameterTypes) -> Sequence[str] | None:
+        if parameters.mixed(self.keys) or widened(self.statement, parameters, self.keys):
             return None
         try:
             return list(key_arrays(parameters, self.keys).values())
@@ -265,7 +285,7 @@ class _JoinedQuery(_Query):
 
 class _WritePlan(NamedTuple):
     prepared: Any
-    parameters: _Types
+    parameters: ParameterTypes
     interception: Interception
     may_skip: bool
 
@@ -284,7 +304,9 @@ class _Write:
         table = written_table(self.statement.text) or ""
         if not all(map(is_identifier, table.split("."))):
             return None
-        sql, parameters = await _with_casts(session, self.statement)
+        own = own_types([self.values], self.values)
+        parameters = await session.dialect.parameter_types(session.connection, self.statement, own)
+        sql = _cast_sql(self.statement, parameters)
         await session.dialect.read_columns(session.connection, table)
         interception = Interception.of(session.connection, table)
         if interception.has_rules or any(type_.has_fields for type_ in parameters.values()):
@@ -295,6 +317,8 @@ class _Write:
         return _WritePlan(prepared, parameters, interception, may_skip)
 
     async def run(self, session: Session, plan: _WritePlan) -> Written | None:
+        if not plan.parameters.suits([self.values]):
+            raise OutdatedError
         texts = _texts(self.values, plan.parameters)
         if texts is None:
             return None
@@ -312,12 +336,6 @@ class _Write:
             return None if table_rules.refuses("", receipt) else Written(receipt, count)
 
         return await session.in_transaction(write)
-
-
-async def _with_casts(session: Session, statement: Statement) -> tuple[str, _Types]:
-    """Return the SQL with a string parameter for each name, and the parameters' types."""
-    types = await session.dialect.parameter_types(session.connection, statement)
-    return _cast_sql(statement, types), types
 
 
 def _cast_sql(statement: Statement, types: _Types) -> str:

@@ -11,6 +11,7 @@ from pyarrow import csv
 
 from molecule.connectors.sql.bulk.postgresql.copy_text import CONVERTERS, CopiedColumn
 from molecule.connectors.sql.bulk.result_sink import Page
+from molecule.connectors.sql.dialects import repeated_columns
 from molecule.data.rows.arrow_arrays import Array, characters, contiguous, joined, pa, pc, text
 from molecule.data.rows.arrow_columns import ArrowColumn
 from molecule.data.rows.columns import Column, Kind
@@ -27,7 +28,7 @@ _MICROSECONDS_LENGTH: Final = len("2000-01-01 00:00:00.000000")
 
 
 def to_page(content: bytes, layout: Sequence[CopiedColumn]) -> Page:
-    """Convert complete lines. Of columns that share a name, the last is kept."""
+    """Convert complete lines."""
     types = {
         str(index): pa.int64() if each.type_name in _INTEGERS else pa.string()
         for index, each in enumerate(layout)
@@ -43,11 +44,12 @@ def to_page(content: bytes, layout: Sequence[CopiedColumn]) -> Page:
         _FORMAT,
         csv.ConvertOptions(column_types=types, null_values=[_NULL], strings_can_be_null=True),
     )
-    columns = {}
+    columns = []
     for each, cells in zip(layout, table.columns, strict=True):
-        column = columns[each.name] = _column(contiguous(cells), each.type_name)
+        column = _column(contiguous(cells), each.type_name)
         column.declared = column.declared or each.declared
-    return columns, len(table)
+        columns.append((each.name, column))
+    return repeated_columns.by_name(columns), len(table)
 
 
 def _block_bytes(content: bytes) -> int:

@@ -14,6 +14,7 @@ from functools import partial
 from typing import Any, Final
 
 from molecule.connectors.sql.bulk.result_sink import Page
+from molecule.connectors.sql.dialects import repeated_columns
 from molecule.connectors.sql.dialects.document_values import to_document_value
 from molecule.connectors.sql.dialects.postgresql.results import document_value
 from molecule.data.rows import json_nulls
@@ -42,14 +43,15 @@ class CopiedColumn:
 
 
 def to_page(content: bytes, layout: Sequence[CopiedColumn]) -> Page:
-    """Convert complete lines. Of columns that share a name, the last is kept."""
+    """Convert complete lines."""
     cells = content.replace(b'"', rb"\"").replace(b"\n", b"\t").split(b"\t")
     cells.pop()
-    columns = {}
+    columns = []
     for index, each in enumerate(layout):
-        column = columns[each.name] = CONVERTERS[each.type_name](cells[index :: len(layout)])
+        column = CONVERTERS[each.type_name](cells[index :: len(layout)])
         column.declared = column.declared or each.declared
-    return columns, len(cells) // len(layout)
+        columns.append((each.name, column))
+    return repeated_columns.by_name(columns), len(cells) // len(layout)
 
 
 def _each(convert: Callable[[str], Any], cells: list[bytes]) -> Column:

@@ -107,7 +107,6 @@ def _estimated_lines(chunk: bytes) -> int:
 
 
 async def _copy(driver: Any, query: str, layout: Sequence[CopiedColumn], sink: ResultSink) -> None:
-    sink.names = [column.name for column in layout]
     aliases = [f"c{index}" for index in range(len(layout))]
     selected = (
         f"{alias} AT TIME ZONE 'UTC'" if column.type_name == "timestamptz" else alias

@@ -27,6 +27,7 @@ from molecule.connectors.sql.bulk.write_counts import written_table
 from molecule.connectors.sql.dialects.base import missing_table, no_returned_row, split_table_name
 from molecule.connectors.sql.dialects.postgresql.catalog_types import NO_MODIFIER, PostgresqlType
 from molecule.connectors.sql.dialects.postgresql.dialect import Postgresql
+from molecule.connectors.sql.dialects.postgresql.number_parameters import column_types
 from molecule.connectors.sql.dialects.postgresql.parameters import parameter_text, quoted_name
 from molecule.connectors.sql.dialects.postgresql.pipeline import Query, pipeline_of
 from molecule.connectors.sql.dialects.postgresql.values import (
@@ -426,7 +427,8 @@ class PostgresqlWriter(TableWriter):
     async def _parameters(
         self, statement: Statement, rows: Rows
     ) -> tuple[Mapping[str, PostgresqlType], TableRows]:
-        types, refused = await self.dialect.parameter_types(self.connection, statement), Refusals()
+        own, refused = column_types(rows.columns or {}), Refusals()
+        types = await self.dialect.parameter_types(self.connection, statement, own)
 
         def convert(name: str, column: Column) -> Column:
             if column.kind is Kind.TEXT and takes_as_written(column, types[name]):

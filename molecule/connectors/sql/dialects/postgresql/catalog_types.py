@@ -5,6 +5,9 @@ from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from molecule.connectors.sql.dialects.postgresql import money
+from molecule.connectors.sql.dialects.postgresql.money import MoneyFormat
+from molecule.connectors.sql.dialects.postgresql.number_parameters import Choices
 from molecule.connectors.sql.dialects.postgresql.pipeline import Pipeline, Query, pipeline_of
 
 if TYPE_CHECKING:
@@ -77,6 +80,7 @@ class PostgresqlType:
     """The length, scale or precision, as the catalog encodes it."""
     refuses_empty: bool = False
     """Whether this is a range, a composite type, or an enum without an empty label."""
+    money_format: MoneyFormat | None = None
 
     @property
     def has_no_empty_value(self) -> bool:
@@ -108,6 +112,7 @@ class TypeCatalog:
     def __init__(self) -> None:
         self._built_in: dict[int, Sequence[_CatalogRow]] = {}
         self._names: dict[tuple[int, int], str] = {}
+        self.choices = Choices()
 
     @contextmanager
     def loading_common_types(self, pipeline: Pipeline) -> Iterator[None]:
@@ -150,6 +155,9 @@ class TypeCatalog:
         if row.element is not None:
             element = await self.describe(connection, row.element, modifier)
             return replace(described, element=element)
+        if row.cast_target == "pg_catalog.money":
+            (samples,) = await pipeline_of(connection).read(Query(money.SAMPLES))
+            return replace(described, money_format=money.format_of(*samples))
         if row.kind == "c":
             fields = [
                 (each.field, await self.describe(connection, each.field_type, each.field_modifier))

@@ -13,6 +13,7 @@ from contextlib import suppress
 from functools import cache, partial
 from typing import TYPE_CHECKING, Any, Final
 
+from molecule.connector_base.sql.encoded_bytes import with_marked_decimals
 from molecule.connector_base.sql.statement import Statement
 from molecule.connector_base.support import tls
 from molecule.connector_base.support.outbound_guard import OutboundGuard
@@ -29,6 +30,7 @@ from molecule.connectors.sql.dialects.postgresql import parameters as postgresql
 from molecule.connectors.sql.dialects.postgresql import pooled_settings, procedure_calls
 from molecule.connectors.sql.dialects.postgresql import results as postgresql_results
 from molecule.connectors.sql.dialects.postgresql.catalog_types import PostgresqlType, TypeCatalog
+from molecule.connectors.sql.dialects.postgresql.number_parameters import OwnTypes, own_types
 from molecule.connectors.sql.dialects.postgresql.pipeline import Query, Result, pipeline_of
 from molecule.connectors.sql.dialects.postgresql.values import as_text
 from molecule.connectors.sql.dialects.routine_results import RoutineResults
@@ -110,6 +112,7 @@ _RAISED_STATE: Final = "P0001"
 _LOGIN_FAILED_STATE: Final = "28P01"
 _CREDENTIAL_CLASS: Final = "28"
 _READ_ONLY_STATE: Final = "25006"
+_UNTYPED_PARAMETER_STATE: Final = "42P18"
 _UNDECODABLE: Final = ("cannot decode type", "unhandled standard data type", "no decoder for")
 
 
@@ -326,10 +329,10 @@ class Postgresql(ServerDialect):
         pipeline_of(connection).defer(lock_query(rows))
 
     async def parameter_types(
-        self, connection: "AsyncConnection", statement: Statement
-    ) -> Mapping[str, PostgresqlType]:
-        """Return the type that the server expects for each parameter."""
-        return await postgresql_parameters.parameter_types(connection, self._types, statement)
+        self, connection: "AsyncConnection", statement: Statement, own: OwnTypes
+    ) -> postgresql_parameters.ParameterTypes:
+        """Return the type of each parameter, given the types of its values."""
+        return await postgresql_parameters.parameter_types(connection, self._types, statement, own)
 
     async def sized_types(
         self, connection: "AsyncConnection", attributes: Sequence[Any], modifiers: Sequence[int]
@@ -340,10 +343,11 @@ class Postgresql(ServerDialect):
         return {one.name: name for one, name in zip(attributes, names, strict=True)}
 
     def marked_parameters(self, values: Mapping[str, Any], types: FieldTypes) -> Mapping[str, Any]:
-        """Also mark JSON's `null`, which a parameter of a JSON type keeps."""
+        """Also mark decimals, and JSON's `null`, which a parameter of a JSON type keeps."""
+        marked = with_marked_decimals(super().marked_parameters(values, types), types)
         return {
             name: json_nulls.JSON_NULL if value is None and types.get(name) in NOT_NULL else value
-            for name, value in super().marked_parameters(values, types).items()
+            for name, value in marked.items()
         }
 
     def can_join_keys(self, statement: Statement, /) -> bool:
@@ -359,8 +363,15 @@ class Postgresql(ServerDialect):
         /,
     ) -> tuple[Statement, Mapping[str, Any]]:
         """Return a query that is planned once and runs for each key, and its values."""
-        types = await self.parameter_types(connection, statement)
-        types = {**types, **postgresql_parameters.widened(statement, types, keys)}
+        types = await self.parameter_types(connection, statement, own_types(keys, keys[0]))
+        if mixed := types.mixed(keys):
+            for key in {tuple(type(key[name]) for name in mixed): key for key in keys}.values():
+                if (
+                    await self.parameter_types(connection, statement, own_types([key], key))
+                    != types
+                ):
+                    raise statement_error("the keys of a join must have the same types")
+        types |= postgresql_parameters.widened(statement, types, keys)
         return postgresql_parameters.lateral_join(statement, types, keys, column)
 
     async def call(
@@ -451,6 +462,8 @@ class Postgresql(ServerDialect):
             ).blaming(_BLAME.get(state))
         if committing and state.startswith(_BROKEN_CLASSES):
             return transient_error(message, "unavailable", sent=True)
+        if state == _UNTYPED_PARAMETER_STATE:
+            message += "; give that placeholder a type, as in `CAST(:name AS text)`"
         if state:
             return statement_error(message, cause)
         if any(phrase in message for phrase in _UNDECODABLE):

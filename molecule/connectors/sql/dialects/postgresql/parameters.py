@@ -1,16 +1,18 @@
 """Run a statement or routine in PostgreSQL, converting each parameter by its type.
 
 The server reports which type it expects for each parameter. The value is then sent as a string and
-cast to that type, so it is parsed like a quoted literal in `psql`.
+cast to that type, so it is parsed like a quoted literal in `psql`. `number_parameters` keeps a
+number from becoming text.
 """
 
 import re
 from collections.abc import Mapping, Sequence
+from types import NoneType
 from typing import TYPE_CHECKING, Any, Final
 
 import orjson
 
-from molecule.connector_base.sql.statement import Statement
+from molecule.connector_base.sql.statement import Statement, branch_name
 from molecule.connector_base.support.pools import callers
 from molecule.connectors.sql.bulk.postgresql import reads as postgresql_reads
 from molecule.connectors.sql.dialects import first_rows
@@ -20,6 +22,14 @@ from molecule.connectors.sql.dialects.postgresql.catalog_types import (
     TEXT,
     PostgresqlType,
     TypeCatalog,
+)
+from molecule.connectors.sql.dialects.postgresql.number_parameters import (
+    Choice,
+    OwnType,
+    OwnTypes,
+    Trials,
+    has_numbers,
+    own_types,
 )
 from molecule.connectors.sql.dialects.postgresql.pipeline import Query, Result, pipeline_of
 from molecule.connectors.sql.dialects.postgresql.values import as_text
@@ -47,6 +57,26 @@ _INTEGER_BOUNDS: Final = {"int2": 2**15, "int4": 2**31}
 _BIGINT: Final = PostgresqlType("int8", "bigint", "pg_catalog.int8")
 
 
+class ParameterTypes(dict[str, PostgresqlType]):
+    """The type of each parameter of a statement."""
+
+    def __init__(
+        self, types: Mapping[str, PostgresqlType], suited: Mapping[str, set[OwnType]]
+    ) -> None:
+        super().__init__(types)
+        self._suited = suited
+
+    def suits(self, rows: Sequence[Mapping[str, Any]]) -> bool:
+        """Return whether the types also hold for these values."""
+        return all(own in self._suited[name] for name, own in own_types(rows, self._suited).items())
+
+    def mixed(self, rows: Sequence[Mapping[str, Any]]) -> list[str]:
+        """Return the parameters for which some rows alone might get another type."""
+        return [
+            name for name in self._suited if len({type(row[name]) for row in rows} - {NoneType}) > 1
+        ]
+
+
 async def run_statement(
     connection: "AsyncConnection",
     catalog: TypeCatalog,
@@ -57,7 +87,12 @@ async def run_statement(
     """Run a statement with its parameters."""
     from sqlalchemy import text
 
-    types = await parameter_types(connection, catalog, statement)
+    # The branches of a union have the same types, so one of them is enough to find these.
+    described, rows = statement.branches or (statement, [values])
+    shared = await parameter_types(connection, catalog, described, own_types(rows, rows[0]))
+    types = dict(shared)
+    if statement.branches:
+        types = {branch_name(at, name): shared[name] for at in range(len(rows)) for name in shared}
     types |= widened(statement, types, [values])
     texts = {name: parameter_text(name, values[name], type_) for name, type_ in types.items()}
     sink = first_rows.sink_of(connection)
@@ -158,29 +193,45 @@ def quoted_name(name: str) -> str:
 
 
 async def parameter_types(
-    connection: "AsyncConnection", catalog: TypeCatalog, statement: Statement
-) -> dict[str, PostgresqlType]:
+    connection: "AsyncConnection", catalog: TypeCatalog, statement: Statement, own: OwnTypes
+) -> ParameterTypes:
     """Ask the server for the type of each parameter, without running the statement.
 
     The server cannot infer a type from `:name IS NULL` and would reject the statement, so the
     parameter's other uses decide.
     """
     types = {name: TEXT for name, _ in statement.placeholders}
+    sql, positions = _numbered(statement, {})
+    if not positions:
+        return ParameterTypes(types, {})
+    pipeline = pipeline_of(connection)
+    own = {name: own[name] for name in positions if name in own}
+    if has_numbers(own):
+        trials = Trials(pipeline, positions, lambda casts: _numbered(statement, casts)[0])
+        choice = await catalog.choices.choose(trials, own)
+    else:
+        driver: Any = (await connection.get_raw_connection()).driver_connection
+        prepared = await driver.prepare(sql, name="")
+        oids = tuple(parameter.oid for parameter in prepared.get_parameters())
+        pipeline.record(Result(Query(sql, is_described=True), [oids]))
+        inferred = dict(zip(positions, oids, strict=True))
+        choice = Choice(inferred, inferred, {})
+    for name, oid in choice.oids.items():
+        types[name] = await catalog.describe(connection, oid)
+    return ParameterTypes(types, choice.suited_types(own))
+
+
+def _numbered(statement: Statement, casts: Mapping[str, str]) -> tuple[str, list[str]]:
+    """Return the SQL with numbered parameters, and their names in that order."""
     positions: dict[str, int] = {}
     sql = statement.head
     for name, following in statement.placeholders:
         if _NULL_TEST.match(following) and _is_whole_operand(sql):
             sql += f"NULL{following}"
         else:
-            sql += f"${positions.setdefault(name, len(positions) + 1)}{following}"
-    if positions:
-        driver: Any = (await connection.get_raw_connection()).driver_connection
-        prepared = await driver.prepare(sql, name="")
-        oids = tuple(parameter.oid for parameter in prepared.get_parameters())
-        pipeline_of(connection).record(Result(Query(sql, is_described=True), [oids]))
-        for name, oid in zip(positions, oids, strict=True):
-            types[name] = await catalog.describe(connection, oid)
-    return types
+            mark = f"${positions.setdefault(name, len(positions) + 1)}"
+            sql += (f"CAST({mark} AS {casts[name]})" if name in casts else mark) + following
+    return sql, list(positions)
 
 
 def widened(
@@ -223,9 +274,10 @@ def parameter_text(name: str, value: Any, type_: PostgresqlType) -> str | None:
         if error.facts.get("cause") == FailureCause.BAD_DATE:
             raise
         is_misplaced_list = isinstance(value, list) and type_.element is None
-        fix = f"= ANY(:{name})" if is_misplaced_list else f"CAST(:{name} AS type)"
+        fix = f"`CAST(:{name} AS type)`"
+        if is_misplaced_list:
+            fix = f"`= ANY(:{name})` in place of `IN`, and `<> ALL(:{name})` in place of `NOT IN`"
         raise data_error(
-            f"{error.message}; the statement determines this type, so fix the value or write "
-            f"`{fix}`",
+            f"{error.message}; the statement determines this type, so fix the value or write {fix}",
             field=name,
         ) from None

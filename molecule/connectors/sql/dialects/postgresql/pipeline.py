@@ -13,7 +13,7 @@ from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 
 import orjson
 
@@ -34,6 +34,8 @@ _DECODERS: Final[Mapping[int, Callable[[bytes], Any]]] = {
     16: b"t".__eq__, 20: int, 21: int, 23: int, 26: int, 114: orjson.loads, 701: float,
 }  # fmt: skip
 """Booleans, integers, `json` and `float8` by their OID. Any other type is returned as a string."""
+_TRIAL: Final = "molecule_trial"
+_INVALID_CLASSES: Final = ("22", "42")
 _REQUESTS: Final = frozenset(
     {"prepare", "bind", "bind_execute", "bind_execute_many", "execute", "copy_in", "copy_out"}
 )
@@ -132,6 +134,33 @@ class Pipeline:
         result = self.defer(query)
         await self.flush()
         return result
+
+    async def try_describing(self, sql: str) -> tuple[int, ...] | Exception:
+        """Return the OIDs of a statement's parameters, or the error if the statement is invalid.
+
+        The transaction survives that error.
+        """
+        from asyncpg import PostgresError
+
+        needs_savepoint = self._is_begin_queued or self._driver.is_in_transaction()
+        recorded, self._recorded = self._recorded, None
+        try:
+            if needs_savepoint:
+                self.defer(Query(f"SAVEPOINT {_TRIAL}"))
+            result = self.defer(Query(sql, is_described=True))
+            if needs_savepoint:
+                self.defer(Query(f"RELEASE {_TRIAL}"))
+            await self.flush()
+        except PostgresError as error:
+            if error.query != sql or not error.sqlstate.startswith(_INVALID_CLASSES):
+                raise
+            if needs_savepoint:
+                await self._driver.execute(f"ROLLBACK TO {_TRIAL}; RELEASE {_TRIAL}")
+            return cast("Exception", error)
+        finally:
+            self._recorded = recorded
+        self.record(result)
+        return result.rows[0]
 
     async def flush(self) -> None:
         """Run the queued statements."""

@@ -4,7 +4,11 @@ import re
 from datetime import UTC, datetime
 from typing import Any, Final
 
-from molecule.connector_base.sql.encoded_bytes import is_json_string, restore_bytes
+from molecule.connector_base.sql.encoded_bytes import (
+    is_decimal_string,
+    is_json_string,
+    restore_bytes,
+)
 from molecule.connectors.sql import time_rules
 from molecule.connectors.sql.dialects.base import nested_value_error
 from molecule.connectors.sql.dialects.date_forms import Temporal
@@ -49,7 +53,7 @@ def as_text(name: str, value: Any, type_: PostgresqlType) -> str | None:
     if value is JSON_NULL:
         return "null" if type_.is_json else None
     if type_.is_json:
-        return _json_text(name, value, type_)
+        return _json_text(name, str(value) if is_decimal_string(value) else value, type_)
     if type_.name == "bytea" and is_json_string(value):
         fix = "if it is base64, read it with a schema that declares it `binary`"
         raise data_error(f"{name}: a JSON string is not binary data; {fix}", field=name)
@@ -103,6 +107,8 @@ def _scalar_text(name: str, value: str | float, type_: PostgresqlType) -> str:
         raise _nul_error(name, type_)
     if type_.name in INTEGER_TYPES and (isinstance(value, float | ExactNumber) or "." in text):
         return str(to_integer(name, value, type_.label))
+    if type_.money_format is not None:
+        return type_.money_format.text(name, value)
     if type_.name == "pg_lsn" and isinstance(value, int):
         return f"{value >> 32:X}/{value & 0xFFFFFFFF:X}"
     kind = (type_.element or type_).name
@@ -123,6 +129,8 @@ def _scalar_text(name: str, value: str | float, type_: PostgresqlType) -> str:
 def takes_as_written(column: Column, type_: PostgresqlType) -> bool:
     """Return whether a column of strings can be sent without `as_text`."""
     if type_.is_json or (type_.name == "timestamp" and _OFFSET_AT_END.search(column.json)):
+        return False
+    if type_.money_format is not None:
         return False
     content = column.characters
     if b"\0" in content or (b"\\" in content and rb"\u0000" in content):
