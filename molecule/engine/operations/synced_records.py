@@ -10,7 +10,7 @@ from molecule.engine.protocol.events import RecordsSynced
 from molecule.engine.state.frames import Effects
 from molecule.engine.state.run_state import Run
 from molecule.engine.windowing import progress
-from molecule.model.records.tally import SYNCED
+from molecule.model.records.tally import NOT_SYNCED, SYNCED
 from molecule.model.sync.writes import SyncedWrite
 
 
@@ -21,6 +21,7 @@ def on_synced(run: Run, event: RecordsSynced) -> None:
         return
     path, written = frame.node.path, sum(not one.error_code for one in event.writes)
     run.ledger.count(path, SYNCED, written)
+    run.ledger.count(path, NOT_SYNCED, len(event.writes) - written)
     load = progress.of(run)
     load.read, load.written = load.read + len(event.writes), load.written + written
     load.step, load.done, load.total = path, load.read, load.read if event.is_last else 0

@@ -14,7 +14,7 @@ from typing import Final
 
 import orjson
 
-from molecule.model.records.tally import SYNC_RUNS, SYNCED, Role, Start, StepFacts
+from molecule.model.records.tally import NOT_SYNCED, SYNC_RUNS, SYNCED, Role, Start, StepFacts
 from molecule.model.runtime.execution_states import TERMINAL, ExecutionState
 
 _REQUEST_ENDS: Final = ("done", "bypassed", "rejected", "dropped", "continued", "diverted")
@@ -78,6 +78,15 @@ def balance_of(tally: bytes, state: str) -> Balance:
     return _Calculation(Start(*start), counted, state).balance()
 
 
+def _unfinished_requests(raw: Counter[str]) -> int:
+    return raw["received"] + raw["late"] - sum(raw[name] for name in _REQUEST_ENDS)
+
+
+def _has_synced(raw: Counter[str]) -> bool:
+    """Return whether a step has synchronized records, so that its own inputs are none."""
+    return bool(raw[SYNCED] or raw[NOT_SYNCED] or raw[SYNC_RUNS])
+
+
 class _Calculation:
     def __init__(
         self, start: Start, steps: list[tuple[StepFacts, Counter[str]]], state: str
@@ -126,10 +135,10 @@ class _Calculation:
         elif facts.role == Role.UNDO:
             counts.failed = raw["done"]
         if raw["received"] and not (is_before_read and role == "source"):
-            left = raw["received"] + raw["late"] - sum(raw[name] for name in _REQUEST_ENDS)
+            left = _unfinished_requests(raw)
             if self._is_clean:
                 counts.unexplained += abs(left)
-            elif left > 0:
+            elif left > 0 and not _has_synced(raw):
                 setattr(counts, self._unfinished, self._records(facts, left, 0))
         is_aside = (
             facts.is_handler or facts.role == Role.UNDO or (is_before_read and role != "source")
@@ -161,11 +170,11 @@ class _Calculation:
         return bool(source) and self._precedes(step, earlier.source if earlier else "")
 
     def _write(self, facts: StepFacts, raw: Counter[str], counts: Counts) -> None:
-        if raw[SYNCED] or raw[SYNC_RUNS]:
+        if _has_synced(raw):
             counts.read = counts.delivered = raw[SYNCED]
-            inputs = self._counts[""]
-            inputs.read -= min(raw[SYNC_RUNS], inputs.read)
-            inputs.redriven -= min(raw[SYNC_RUNS], inputs.redriven)
+            inputs, runs = self._counts[""], raw[SYNC_RUNS] + max(_unfinished_requests(raw), 0)
+            inputs.read -= min(runs, inputs.read)
+            inputs.redriven -= min(runs, inputs.redriven)
             return
         members = max(raw["members"], max(raw["sent"], raw["refused"]) - raw["done"], 0)
         records = self._records(facts, raw["done"], members)

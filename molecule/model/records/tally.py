@@ -17,8 +17,9 @@ FIELD: Final = "tally"
 RUNNING: Final = 2
 """Added to `is_interrupted` in a checkpoint after which the attempt continues."""
 SYNCED: Final = "synced"
+NOT_SYNCED: Final = "not_synced"
 SYNC_RUNS: Final = "sync_runs"
-"""The counts of a sync's accepted writes, and of its inputs, which are no records."""
+"""The counts of a sync's accepted and failed writes, and of its inputs, which are no records."""
 REWRITTEN: Final = "rewritten"
 """The count of `skipped` records that an earlier execution has written and counted."""
 
