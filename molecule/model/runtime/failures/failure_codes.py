@@ -764,7 +764,7 @@ EXPLANATIONS: Final[Mapping[str, tuple[str, str]]] = {
     ),
     "unsynchronized": (
         "some writes of a sync were refused or unanswered, and its other records are written",
-        "list them with `molecule sync records`, and correct the cause; the sync retries them",
+        "correct the cause that each refused record of the sync shows; the sync retries them",
     ),
     "not_deployed": (
         "a `sync` step ran outside a deployed process",
