@@ -92,6 +92,10 @@ class ExtraRows:
     ) -> None:
         self._names = [folded_name(name) for name in names if name]
         self._width, self._first = len(names), next((at for at, n in enumerate(names) if n), 0)
+        self._starts_with_text = any(
+            kind == "text" and [folded_name(name)] == self._names[:1]
+            for name, kind in layout.kinds.items()
+        )
         self._sample = [row for row in sample if len(row[1]) >= len(self._names)]
         self._is_literal, self._warn = options.is_literal, options.report.warn
         self._finds_totals = layout.footer_rows != 0 and not options.is_literal
@@ -237,8 +241,11 @@ class ExtraRows:
         if _filled_count(fields) != 1 or not text.strip() or is_number_or_date(text):
             return False
         above = [row[self._first] for row in self._above(line)]
-        is_prose = len(text.split()) >= _NOTE_WORDS_MIN or all(map(is_number_or_date, above))
-        return is_prose and self._has_gap(line, fields)
+        if _is_prose(text):
+            is_unlike = not all(map(_is_prose, above))
+        else:  # A column that is declared as text can mix codes such as 4711 and A-7.
+            is_unlike = not self._starts_with_text and all(map(is_number_or_date, above))
+        return is_unlike and self._has_gap(line, fields)
 
     def _has_gap(self, line: int, fields: Sequence[str]) -> bool:
         """Return whether a row lacks a value that all first records above `line` have."""
@@ -279,6 +286,10 @@ def _note_verdicts(notes: Sequence[TextRow], footer_rows: int) -> dict[int, str]
         f"{_TOTALS_FIX}"
     )
     return {line: reason for line, _ in notes}
+
+
+def _is_prose(text: str) -> bool:
+    return len(text.split()) >= _NOTE_WORDS_MIN
 
 
 def _has_totals_word(fields: Sequence[str]) -> bool:

@@ -151,6 +151,22 @@ def test_a_last_row_that_is_no_record_is_invalid_whatever_its_label(format_, cou
 
 @BOTH
 @pytest.mark.parametrize(
+    ("above", "last", "kinds", "is_record"),
+    [
+        (4711, "A-7", {"article": "text"}, True),
+        ("Long steel bolt", "Short brass screw", {}, True),
+        (4711, "Prices exclude VAT", {"article": "text"}, False),
+        (4711, "End", {}, False),
+    ],
+)
+def test_a_lone_last_cell_that_fits_its_column_is_a_record(format_, above, last, kinds, is_record):
+    content = a_file(format_, ["article", "price"], [above, 2.5], [last, None])
+    _, judged = outcome(format_, content, kinds=kinds)[0]
+    assert judged["article"] == last if is_record else "looks like a note" in judged
+
+
+@BOTH
+@pytest.mark.parametrize(
     "rows",
     [
         [["Shell", "x", 1], ["Total", "y", 2], ["Eni", "z", 3]],
