@@ -35,6 +35,9 @@ def workload(release: str, seed: int, *, is_upgraded: bool = False) -> Workload:
     result.add_connection("api", "http")
     result.files["tables/names.csv"] = "k,name\n" + "".join(f"{k},{v}\n" for k, v in NAMES.items())
     for number, case in json.loads(cases).items():
+        types = {step["type"] for step in all_steps(case["steps"])}
+        if types & {"cache.find", "cache.clear"} and "cache.add" not in types:
+            continue  # A deployment refuses the use of a cache that nothing fills.
         name = f"p{number}"
         rows = sql_literal(json.dumps([row | {"seed": number} for row in case["rows"]]))
         result.sql["db"] += (
