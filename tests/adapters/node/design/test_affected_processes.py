@@ -1,6 +1,9 @@
 """A plan names the processes that a change to a schema or a shared connection affects."""
 
+import pytest
+
 from molecule.cli.authoring import plan_output
+from molecule.model.errors import InvalidProcess
 from tests.adapters.node.deployment_site import DESK, DEV, FILES, GREET, ORDERS
 
 RETURNS = {"processes/returns.yaml": ORDERS.replace("orders", "returns").replace("POST", "PUT")}
@@ -33,15 +36,23 @@ async def test_a_changed_schema_names_its_users_and_the_steps_that_it_breaks(api
     greet = GREET.replace("steps:", "steps:\n  - {id: check, type: validate, schema: person}")
     person = "schema: person\nfields: {name: text}\n"
     files = FILES | {"processes/greet.yaml": greet, "schemas/person.yaml": person}
-    await api.site.apply_files(files | {"processes/wave.yaml": greet.replace("greet", "wave")})
+    wave = {"processes/wave.yaml": greet.replace("process: greet", "process: wave")}
+    await api.site.apply_files(files | wave)
     assert (await api.site.plan_of(files))["affected"] == []
 
     files["schemas/person.yaml"] = person.replace("name", "names")
+    with pytest.raises(InvalidProcess) as refusal:
+        await api.site.plan_of(files | wave)
+    assert [(one.file, one.where, one.hint) for one in refusal.value.findings] == [
+        ("processes/greet.yaml", "steps[1].to.greeting", "did you mean names?"),
+        ("processes/wave.yaml", "steps[1].to.greeting", "did you mean names?"),
+    ]
+
+    files["processes/greet.yaml"] = greet.replace("& name", "& names")
     plan = await api.site.plan_of(files)
     plan_output.show(plan, form="table")
 
     assert outcomes(plan) == [("person", "greet", "redeployed"), ("person", "wave", "keeps_copy")]
-    assert "did you mean names?" in plan["warnings"][0]
     assert "schema person: wave keeps its own copy" in capsys.readouterr().out
     await api.site.apply_files(files)
     assert (await api.site.plan_of(files))["affected"] == []

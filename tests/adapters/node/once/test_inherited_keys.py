@@ -2,6 +2,7 @@
 
 import pytest
 
+from molecule.model.errors import InvalidProcess
 from molecule.model.records.record_keys import OFFERED_AGAIN
 from tests.fakes.billing import ALL, MARK, READ, post
 
@@ -167,16 +168,18 @@ async def test_an_insert_gets_each_row_once(lists, load):
 
 
 @pytest.mark.parametrize("kind", ["append", "clear"])
-async def test_rows_after_an_undeclared_statement_wait_for_its_declaration(lists, kind):
+async def test_a_statement_before_dedup_must_declare_whether_it_empties_the_target(lists, kind):
     shop, first, insert = lists, AUDIT, f"{INSERT[:-1]}, on_error: fail}}"
     if kind == "clear":
         first = AUDIT.replace("INSERT INTO audit DEFAULT VALUES", "DELETE FROM copies")
-    await shop.apply(first, READ, DEDUP, insert)
+    with pytest.raises(InvalidProcess, match="set `write_kind: clear` if it empties"):
+        await shop.apply(first, READ, DEDUP, insert)
+    declaration = "clear, if_incomplete: replace" if kind == "clear" else kind
+    await shop.apply(f"{first[:-1]}, write_kind: {declaration}}}", READ, DEDUP, insert)
     shop.sql("UPDATE invoices SET n = 0 WHERE id = 4")
     await shop.run(state="FAILED")
     shop.sql("UPDATE invoices SET n = 4 WHERE id = 4")
-    assert "warning: if step note empties the target" in await shop.timeline(await shop.run())
-    await shop.apply(f"{first[:-1]}, write_kind: {kind}}}", READ, DEDUP, insert)
+    await shop.run()
     await shop.repair()
     assert shop.rows("copies") == shop.rows("invoices")
 

@@ -28,12 +28,15 @@ async def test_each_write_runs_once_and_a_refusal_leaves_nothing_to_repair(sync,
     steps = {"create": create, "update": [EDIT], "delete": [REMOVE]}
     await sync.deploy(side={"steps": steps}, deletes="delete")
     sync.sql("INSERT INTO a VALUES (3, 'c3', 'bad')")
-    await sync.run()
+    assert (await sync.run())["error_code"] == "unsynchronized"
     assert sync.names() == ["Ada", "Bob"]
+    await sync.node.close_covered_failures()
+    assert (await sync.node.read("failures"))["items"]
     sync.sql("UPDATE a SET name = 'Cy' WHERE id > 1")
     sync.sql("DELETE FROM a WHERE id = 1")
     await sync.run()
     assert sync.names() == ["Cy", "Cy"]
+    await sync.node.close_covered_failures()
     assert not (await sync.node.read("failures"))["items"]
 
 

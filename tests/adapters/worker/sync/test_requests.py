@@ -39,7 +39,9 @@ async def test_one_failing_record_blocks_no_other(sync, side, status):
     sync.disturb(
         lambda _, body, act: sync.app.respond(status=status) if "Ada" in str(body) else act()
     )
-    assert ((await sync.run())["state"], sync.api_names()) == ("COMPLETED", ["Bob"])
+    view = await sync.run()
+    assert (view["state"], view["error_code"]) == ("FAILED", "unsynchronized")
+    assert sync.api_names() == ["Bob"]
 
 
 async def test_throttled_reads_and_writes_are_sent_again(sync):
@@ -98,14 +100,21 @@ async def test_an_application_may_omit_an_empty_field(sync, read, cleared):
     assert sync.names("a").count(None) == len(cleared)
 
 
-async def test_a_completed_execution_shows_its_failed_creates(sync):
+async def test_failed_creates_fail_the_execution_until_a_later_poll_has_sent_them(sync):
     await sync.deploy("api")
     sync.disturb(
         lambda request, _, act: sync.app.respond(status=500) if request.method == "POST" else act()
     )
     execution = await sync.run()
-    assert (execution["state"], sync.api_names()) == ("COMPLETED", [])
-    (warning,) = execution["source_warnings"]
-    assert "2 of things waiting" in warning
-    assert "500" in warning
+    assert (execution["state"], sync.api_names()) == ("FAILED", [])
+    assert "2 of things waiting" in execution["error"]
+    assert "500" in execution["error"]
     assert "2 of things waiting" in str(await sync.node.read("why", execution["id"]))
+    await sync.node.close_covered_failures()
+    assert (await sync.node.read("failures"))["items"]
+
+    sync.disturb(lambda _, __, act: act())
+    sync.node.node.at_ms += 3_600_000
+    assert ((await sync.run())["state"], sync.api_names()) == ("COMPLETED", ["Ada", "Bob"])
+    await sync.node.close_covered_failures()
+    assert not (await sync.node.read("failures"))["items"]

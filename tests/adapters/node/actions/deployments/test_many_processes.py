@@ -200,7 +200,8 @@ async def test_a_build_that_runs_out_of_time_continues_in_the_next_apply(node, m
 
 
 async def test_an_unchanged_process_keeps_its_advisories(node):
-    steps = "type: validate, schema: order}, {id: b, type: map, to: {sum: totl}"
+    # A test for a missing field may be meant, so the deployment does not refuse it.
+    steps = "type: validate, schema: order}, {id: b, type: map, to: {known: $exists(totl)}"
     schema = {"schemas/order.yaml": "schema: order\nfields: {total: text}\n"}
     site, files = Site(node), encoded(FOUR | schema | process("typo", "type: manual", steps))
     first, second = [await site.deploy.build("dev", files) for _ in range(2)]

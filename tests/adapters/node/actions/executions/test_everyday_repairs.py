@@ -152,7 +152,9 @@ AFTER_MAPPING = {
 @pytest.mark.parametrize("tried_before", [False, True])
 @pytest.mark.parametrize("shape", AFTER_MAPPING)
 async def test_the_rows_of_a_cursor_pass_a_corrected_mapping(billing, shape, tried_before):
-    await billing.deploy(CURSOR, WITHOUT_PRICE, *AFTER_MAPPING[shape])
+    # After `validate`, a deployment would refuse a mapping that visibly lacks the price.
+    wrong = priced("cost") if shape == "steps in between" else WITHOUT_PRICE
+    await billing.deploy(CURSOR, wrong, *AFTER_MAPPING[shape])
     await billing.run()
     if tried_before:
         assert (await billing.repair(), billing.paid) == ([], [])
