@@ -117,6 +117,22 @@ async def test_a_renamed_column_writes_nothing_and_a_later_poll_closes_the_failu
     assert not (await sync.node.read("failures"))["items"]
 
 
+async def test_the_next_scan_closes_the_failure_of_an_event_whose_write_was_refused(sync):
+    await sync.deploy()
+    await sync.run()
+    sync.sql("INSERT INTO a VALUES (3, 'c3', 'bad')")
+    sync.node.node.at_ms += 1000
+    assert (await sync.run(record="things", side="source", id=3))["error_code"] == "unsynchronized"
+    await sync.node.close_covered_failures()
+    assert (await sync.node.read("failures"))["items"]
+    sync.sql("UPDATE a SET name = 'Cy' WHERE id = 3")
+    sync.node.node.at_ms += 3_600_000
+    await sync.run()
+    await sync.node.close_covered_failures()
+    assert sync.names() == ["Ada", "Bob", "Cy"]
+    assert not (await sync.node.read("failures"))["items"]
+
+
 @pytest.mark.parametrize("group", [1, 100])
 async def test_written_records_are_counted_and_traced(sync, monkeypatch, group):
     monkeypatch.setattr(write_reports, "_WRITES_MAX", group)
