@@ -96,6 +96,8 @@ class InputInspection:
                 continue
             if field in options.optional_fields or options.missing_fields == "allow":
                 continue
+            if self._is_occasional(step, path):
+                continue
             unread = [one for one in names if one not in read]
             hint = _misspelling(source, path[-1], unread)
             if not hint and need is not Need.OPTIONAL:
@@ -108,6 +110,14 @@ class InputInspection:
                 hint = _unwrapped(path, needs, owners) or _available(path, unread, names)
             if hint:
                 yield f"no input document has the field `{field}`; {hint}"
+
+    def _is_occasional(self, step: StepNode, path: FieldPath) -> bool:
+        """Return whether the process itself provides the field only some of the time."""
+        if path == ("$trigger", "step"):
+            return self._definition.row_shape is not None
+        earlier = step_roles.before(self._definition.steps, step.path)
+        added = ((one.output.into, *(one.data_flow.sets or ())) for one in earlier if one.when)
+        return path[:-1] == (_DOCUMENT,) and any(path[-1] in fields for fields in added)
 
     def _has_appeared(self, path: FieldPath) -> bool:
         return any(_has(_values_at(one, path[:-1]), path[-1]) for one in self._samples.values())

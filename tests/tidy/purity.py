@@ -22,7 +22,7 @@ IMPURE = frozenset(
 
 HARMLESS = frozenset(
     {"io.StringIO", "io.BytesIO", "io.RawIOBase", "pathlib.PurePosixPath", "threading.Lock"}
-    | {"molecule.support.protoc"}
+    | {"molecule.support.protoc", "molecule.support.sql_tokens"}
 )
 """Members of those modules that have no side effects."""
 EXCEPTIONS = {
@@ -32,6 +32,11 @@ EXCEPTIONS = {
         "time.thread_time",
         "random.Random",
     },
+    # These only silence a library, whose log lines would quote the file.
+    "molecule/formats/banking/mt940_statements.py": {"logging"},
+    "molecule/formats/compression/pdf_attachments.py": {"logging"},
+    # A large input that is read twice waits on disk, which changes no result.
+    "molecule/formats/streaming/rereading.py": {"molecule.support.scratch_files.ScratchCopy"},
 }
 
 CLOCK_CALLS = frozenset({"now", "utcnow", "today"})

@@ -158,12 +158,13 @@ def _of_logic(term: Term, source: str) -> _Found:
             what = f"`and` applies only to {text_of(right.operands[0], source)}"
             yield what, "put the comparisons that belong together in parentheses"
     operator, outcome = ("!=", "always") if term.text == "or" else ("=", "never")
-    values: dict[str, str] = {}
+    # A number and a string may spell one value, so only literals of one form contradict.
+    values: dict[tuple[str, Form], str] = {}
     for one in chain(term, term.text):
         if is_operator(one, operator) and (sides := with_literal(one)):
             field, value = (text_of(side, source) for side in sides)
-            if values.setdefault(field, value) != value:
-                what = f"{field} {operator} {values[field]} {term.text} {field} {operator} {value}"
+            if (first := values.setdefault((field, sides[1].form), value)) != value:
+                what = f"{field} {operator} {first} {term.text} {field} {operator} {value}"
                 other = "and" if term.text == "or" else "or"
                 yield f"{what} is {outcome} true", f"join the comparisons with {other}"
 
