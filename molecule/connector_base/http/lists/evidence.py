@@ -177,7 +177,7 @@ class Evidence:
         )
 
     def _rare_totals(self) -> list[str]:
-        filtered = [plain for plain in _FILTERED_TOTALS if plain in self._fields]
+        filtered: list[str] = [plain for plain in _FILTERED_TOTALS if plain in self._fields]
         return filtered or list(filter(_RARE_TOTALS.fullmatch, self._fields))
 
     def _value(self, plain: str) -> Any:
