@@ -27,6 +27,5 @@ class WarningCode(StrEnum):
     SHARED_TABLE = auto()
 
     # A run reports these warnings.
-    REPEATED_COLUMN = auto()
     UNCHECKED_ROW_COUNT = auto()
     UNMATCHED_KEYS = auto()
