@@ -284,7 +284,7 @@ async def test_method_and_path_can_be_signed() -> None:
     ("more", "told"),
     [
         ({}, "auth.signature is missing"),
-        ({"signature": "x-s", "written": "octal"}, "auth.encoding: must be"),
+        ({"signature": "x-s", "encoding": "octal"}, "auth.encoding: must be"),
         (
             {"signature": "x-s", "signed": "{x-id}{body}"},
             "the timestamp is the only header that can be signed",
