@@ -69,6 +69,8 @@ def of_steps_and_answers() -> Iterable[TimelineRow]:
         change=wire.TableChange(table="variables", action="put", key="orders/last", value="1"),
     )
     yield from replica.result(use_table=saving).changes.timeline
+    token = replica.start("e6")
+    yield from replica.end("e6", token, "FAILED", held_back=wire.HeldBack()).changes.timeline
 
 
 def of_ends_without_room() -> Iterable[TimelineRow]:
