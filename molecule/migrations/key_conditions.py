@@ -125,11 +125,14 @@ def _uses_whole_document(step: YamlNode) -> bool:
 def xml_hashes(process: YamlNode) -> Iterator[str]:
     """Yield each step that may have hashed a string of XML for a key, with its own declaration."""
     source, steps = str(process.plain()), list(steps_in(process))
-    for index, step in enumerate(steps):
+    for step in steps:
         if text(step, "type") != "data.hash" or text(step, "xml_declaration") == "correct":
             continue
         reads_body = "from" not in step.items and re.search(r"'http\.|'format': 'text'", source)
-        later = str([one.plain() for one in steps[index + 1 :]]).encode()
+        readers = (
+            one for at, one in enumerate(steps) if id(step) in map(id, _upstream(one, steps[:at]))
+        )
+        later = str([one.plain() for one in readers]).encode()
         if (reads_body or "xml" in source.lower()) and _MAY_HAVE_KEY.search(later):
             yield f"step {text(step, 'id')}"
 

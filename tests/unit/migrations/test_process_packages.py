@@ -154,6 +154,16 @@ def test_a_stored_version_is_held_if_its_hash_of_xml_would_change(settings, is_k
     assert (reason in hold, bool(hold)) == (True, bool(reason))
 
 
+@pytest.mark.parametrize(("path", "is_held"), [("a", True), ("b", False)])
+def test_a_hash_of_xml_holds_a_version_only_if_it_can_reach_the_key(path, is_held):
+    paths = {"a": ["{id: h, type: data.hash, from: xml}"], "b": ["{id: m, type: combine}"]}
+    paths[path].append("{id: d, type: dedup, key: digest}")
+    listed = ", ".join(f"{name}: [{', '.join(steps)}]" for name, steps in paths.items())
+    built = stored(f"{{id: both, type: branch, paths: {{{listed}}}}}", 2)
+    old = process_packages.with_marks_of_age(built, 5, {12: 1, 13: 9})
+    assert process_packages.may_be_held(process_packages.migrate(old)) == is_held
+
+
 DIFF = "{id: d, type: diff, by: ref}"
 JOINED = """'id & "-" & suffix'"""
 
