@@ -20,12 +20,13 @@ from molecule.model.errors import StepError
 from molecule.model.records import key_spellings
 from molecule.model.types.field_types import FieldTypes
 
-_SELECTING: Final = frozenset(
+_SAME_IN_KEYS: Final = frozenset(
     {".", "[", "[]", "?", "?:", "=", "!=", "<", "<=", ">", ">=", "and", "or", "in"}
     | {"$lowercase", "$uppercase", "$trim", "$substring", "$substringBefore", "$substringAfter"}
     | {"$exists", "$not", "$count", "$contains", "$replace", "$split", "$table", "$require"}
+    | {"$decimal", "$add", "$sub", "$mul", "$div", "$round_half_up"}
 )
-"""The operators and functions that neither calculate nor turn a value into text."""
+"""The operators and functions whose results have no other spelling in a key."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,7 +34,7 @@ class KeyExpression(Expression):
     """An expression whose results are keys. Create one with `as_key`."""
 
     fixed_form: Expression | None = dataclasses.field(default=None, kw_only=True, compare=False)
-    """The form that spells values as keys do, or None if the expression only selects values."""
+    """The form that spells values as keys do, or None if it would give the same results."""
     may_be_empty: bool = dataclasses.field(default=False, kw_only=True, compare=False)
     """Whether null is a valid result, as it is for a part of a key."""
 
@@ -98,7 +99,7 @@ def as_key(expression: Expression, *, may_be_empty: bool = False) -> KeyExpressi
     """Return the form of an expression whose results are keys."""
     if isinstance(expression, KeyExpression):
         return replace(expression, may_be_empty=may_be_empty)
-    is_plain = all(map(_only_selects, walk(parse(expression.source))))
+    is_plain = all(map(_is_same_in_keys, walk(parse(expression.source))))
     return KeyExpression(
         expression.program,
         expression.field,
@@ -128,9 +129,9 @@ def fields_named(expression: Expression) -> set[str] | None:
     return {one.text for one in terms if one.form is Form.NAME}
 
 
-def _only_selects(term: Term) -> bool:
+def _is_same_in_keys(term: Term) -> bool:
     if term.form in (Form.OPERATOR, Form.CALL):
-        return term.text in _SELECTING
+        return term.text in _SAME_IN_KEYS
     return term.form is not Form.OPAQUE or term.text.startswith("/")
 
 
