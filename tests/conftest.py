@@ -6,6 +6,7 @@ import tempfile
 from collections.abc import Iterator
 
 import pytest
+import structlog
 from hypothesis import HealthCheck, settings
 from hypothesis.internal.conjecture import providers
 
@@ -24,6 +25,9 @@ settings.load_profile("molecule")
 # Hypothesis also draws the constants of every module that is imported so far, and has no setting
 # for that. A test's examples would then depend on the tests that its worker ran before.
 providers._get_local_constants = lambda: providers._local_constants
+
+# By default, a logged error is printed with every local variable, which can take a minute.
+structlog.dev.ConsoleRenderer.get_active().exception_formatter = structlog.dev.plain_traceback
 
 # Many tests deploy connections to made-up hosts, or count the connections that a target receives.
 os.environ["MOLECULE_NETWORK__AUTOMATIC_PROBES"] = "false"

@@ -19,7 +19,7 @@ from tests.selection import SLOW_LIST, SlowList
 from tools.ci_history import DURATIONS_FILE, read_durations
 
 CORE: Final = SlowList(Path(__file__).with_name("core.txt").read_text(encoding="utf-8"))
-BUDGET_S: Final = 480
+BUDGET_S: Final = 300
 """The sum of the chosen files' durations, besides the core. Four workers share this time."""
 FILE_MAX_S: Final = BUDGET_S // 3
 """A longer file would displace the other packages, and keep one worker busy after the rest end."""
