@@ -105,7 +105,9 @@ class ReplacedFailures:
         for number in range(first, last + 1):
             wanted = {digest for one in owed for digest, _ in one.records}
             for entry in pages.entries(state, self._owner, number):
-                if entry.origin in origins or not wanted.isdisjoint(split_digests(entry.records)):
+                # The repairs of a load share its origin, and there can be thousands.
+                has_failed = entry.outcome != WriteEntry.WRITTEN and entry.origin in origins
+                if has_failed or not wanted.isdisjoint(split_digests(entry.records)):
                     _apply(entry, owed, wanted)
             await asyncio.sleep(0)
         self._last_page = last
