@@ -2,6 +2,7 @@
 
 import math
 import re
+from collections import deque
 from collections.abc import Mapping, Sequence
 from itertools import zip_longest
 from typing import Final
@@ -22,6 +23,7 @@ _AMOUNTS: Final = tuple(
 _DIGITS: Final = re.compile(r"\d+")
 _SUMMANDS_MIN: Final = 3
 _SUM_DIGITS_MIN: Final = 3
+_GROUPS_MAX: Final = 100
 _PENDING_BYTES_MAX: Final = 32 * 1024
 
 
@@ -102,6 +104,40 @@ class ColumnSums:
         """Small files have one block, which is added only if a row looks like their totals."""
         self._pending_bytes = 0
         self._rows = 0
+        self._group_ends: deque[dict[tuple[int, int], float]] = deque(maxlen=_GROUPS_MAX)
+        """The sums at the latest subtotals."""
+
+    @property
+    def count(self) -> int:
+        """The number of rows added."""
+        self._add_pending()
+        return self._rows
+
+    def end_group(self) -> None:
+        """Note that a subtotal follows the rows added."""
+        self._add_pending()
+        self._group_ends.append(dict(self._sums))
+
+    def are_group_in(self, fields: Sequence[str]) -> bool:
+        """Return whether a row has the sums of the rows since the start or since a subtotal.
+
+        One sum of several digits suffices, because the row may also hold averages or prices.
+        """
+        self._add_pending()
+        for index, notation in enumerate(self._notations if self._rows else ()):
+            values = [(at, _sum(text, notation)) for at, text in enumerate(fields) if text.strip()]
+            values = [(at, value) for at, value in values if not math.isnan(value)]
+            if not values or not (self._group_ends or any(value for _, value in values)):
+                continue
+            for before in (*reversed(self._group_ends), {}):
+                matches = [
+                    value
+                    for at, value in values
+                    if self._is_total(value + before.get((at, index), 0), at, index)
+                ]
+                if len(matches) == len(values) or any(map(_is_long, matches)):
+                    return True
+        return False
 
     def add(self, fields: Sequence[str], size_bytes: int) -> None:
         """Add the next row."""
@@ -138,8 +174,7 @@ class ColumnSums:
         enough = all if is_strict or not self.are_in(fields) else any
         for at, notation in self._sums_in(fields):
             summands = len(_summands(above, at, notation))
-            digits = f"{abs(_sum(fields[at], notation)):.11e}".partition("e")[0].replace(".", "")
-            is_long = len(digits.rstrip("0")) >= _SUM_DIGITS_MIN
+            is_long = _is_long(_sum(fields[at], notation))
             if summands > 1 and enough((summands >= _SUMMANDS_MIN, is_long)):
                 return True
         return False
@@ -154,8 +189,10 @@ class ColumnSums:
         ]
 
     def _is_sum(self, at: int, text: str, notation: int) -> bool:
+        return self._is_total(_sum(text, self._notations[notation]), at, notation)
+
+    def _is_total(self, value: float, at: int, notation: int) -> bool:
         total = self._sums.get((at, notation), math.nan)
-        value = _sum(text, self._notations[notation])
         return math.isclose(value, total, rel_tol=1e-11, abs_tol=1e-6)
 
     def add_columns(self, columns: Sequence[Column], count: int) -> None:
@@ -183,6 +220,11 @@ class ColumnSums:
         columns = list(zip_longest(*self._pending, fillvalue="")) if self._sums else []
         self._add_block([Column(list(texts)) for texts in columns], len(self._pending))
         self._pending, self._pending_bytes = [], 0
+
+
+def _is_long(number: float) -> bool:
+    digits = f"{abs(number):.11e}".partition("e")[0].replace(".", "")
+    return len(digits.rstrip("0")) >= _SUM_DIGITS_MIN
 
 
 def _column_sums(

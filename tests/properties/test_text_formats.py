@@ -45,7 +45,7 @@ def test_csv_is_read_back(data, width, delimiter, charset, line_end):
     names = [f"c{at}" for at in range(width)]
     cell = st.text(',;\t|"\n\r a1#ü', max_size=5)
     rows = data.draw(st.lists(st.fixed_dictionaries(dict.fromkeys(names, cell)), min_size=1))
-    layout = {"delimiter": delimiter, "line_end": line_end}
+    layout = {"delimiter": delimiter, "line_end": line_end, "quote": '"'}
     assert round_trip(rows, "csv", layout, charset) == rows
 
 
@@ -54,7 +54,7 @@ def test_csv_is_read_back(data, width, delimiter, charset, line_end):
     DELIMITER,
 )
 def test_the_delimiter_of_a_written_file_is_detected(rows, delimiter):
-    assert round_trip(rows, "csv", {"delimiter": delimiter}, read_with={}) == rows
+    assert round_trip(rows, "csv", {"delimiter": delimiter}, read_with={"quote": '"'}) == rows
 
 
 @given(

@@ -83,9 +83,11 @@ def shapes(column: Column, digits: bytes) -> list[str]:
     return distinct
 
 
-def summary(column: Column, wanted: Collection[str]) -> tuple[bytes, bool, bool]:
+def summary(column: Column, wanted: Collection[str] | None) -> tuple[bytes, bool, bool]:
     """Return the characters of a column, and whether it has a wanted string, and an empty one."""
     array, content = column.array, characters(column.array)
+    if wanted is None:
+        return content, False, False
     has_wanted = bool(pc.is_in(array, pa.array(wanted, array.type)).true_count)
     return content, has_wanted, pc.min(pc.binary_length(array)).as_py() == 0
 

@@ -17,6 +17,7 @@ from molecule.formats.delimited.extra_rows import FOOTER_ROWS_MAX, ExtraRows
 from molecule.formats.delimited.file_notation import FileNotation
 from molecule.formats.delimited.layout import CsvLayout
 from molecule.formats.delimited.rounded_codes import RoundedCodes
+from molecule.formats.delimited.row_forms import is_rule
 from molecule.formats.delimited.row_splitting import Row, csv_reader
 from molecule.formats.delimited.shown_text import MARK, shown_text
 from molecule.formats.delimited.table_structure import Table
@@ -162,7 +163,8 @@ class BlockReader:
             named = list(zip(self._table.names, fields, strict=True))
             if any(any(map(str.strip, texts.values)) for name, texts in named if not name):
                 return None
-            if self._extra.may_occur_in(fields) or self._codes.occur_in(content, fields):
+            has_extra = self._extra.may_occur_in(fields, self._lines.number + 1)
+            if has_extra or self._codes.occur_in(content, fields):
                 return None
             if self._notation.may_be_open(content):
                 for name in self._notation.untyped:
@@ -177,12 +179,14 @@ class BlockReader:
         return Block(records, fields)
 
     def _may_be_note(self, line: bytes) -> bool:
-        """Return whether a line has an empty field, so that a footer may start above it."""
+        """Return whether a footer may start above a line, which has an empty field or dashes."""
         if self._layout.footer_rows is not None:
             return False
         dialect = self._table.dialect
-        fields = line.decode(dialect.codec, "replace").split(dialect.delimiter)
-        return not all(text.strip().strip(dialect.quote).strip() for text in fields)
+        fields = line.decode(dialect.codec, "replace").rstrip("\r\n").split(dialect.delimiter)
+        return is_rule(fields) or not all(
+            text.strip().strip(dialect.quote).strip() for text in fields
+        )
 
     def _fields(self, content: bytes, lines: list[bytes], held: int) -> list[Column]:
         """Return the fields of all but the held lines, or no columns if any line is irregular."""

@@ -4,14 +4,14 @@ Its rows would pass as records of the first table. If that "table" is only a pre
 would get the wrong names. Only the author knows which table is meant, so the file is refused.
 """
 
-import re
 from collections.abc import Iterable, Iterator, Sequence
 from functools import cached_property
 from itertools import pairwise
 from typing import Final
 
 from molecule.formats.delimited.detection import COMMENT_PREFIXES, is_number_or_date
-from molecule.formats.delimited.extra_rows import TextRow, folded_name
+from molecule.formats.delimited.extra_rows import TextRow, another_table
+from molecule.formats.delimited.row_forms import folded_name, is_rule, is_word
 from molecule.formats.delimited.row_splitting import Dialect, Row, is_blank
 from molecule.formats.delimited.table_layout import TableLayout
 from molecule.formats.records import ReadOptions, UnreadableInput
@@ -19,17 +19,6 @@ from molecule.formats.records import ReadOptions, UnreadableInput
 STARTS_TABLE: Final = "starts a table"
 """The verdict for the first row of another table."""
 _TITLE_ROWS_MAX: Final = 3
-_WORD: Final = re.compile(r"(?!(?:n/?a|n\.a\.|nan|null|none|unknown|tbd)$)\D*[^\W\d_]{2}\D*")
-"""A folded name of a column, as opposed to a code or a mark for a missing value."""
-
-
-def another_table(line: int) -> UnreadableInput:
-    """Return the error for a table that starts on `line`."""
-    return UnreadableInput(
-        f"line {line} starts another table; to read it and skip the lines above, set "
-        "layout.first_row to the line of its header; to skip it, set layout.footer_rows to its "
-        "number of rows; if its rows are records of the first table, set layout.footer_rows to 0"
-    )
 
 
 class FurtherTables:
@@ -71,12 +60,12 @@ class FurtherTables:
         return len(titles) < _TITLE_ROWS_MAX and len(_filled(fields)) == 1 < len(self._names)
 
     def _is_header(self, fields: Sequence[str], *, has_title: bool) -> bool:
-        """Return whether a row below a blank line has names where the first table has numbers."""
+        """Return whether a row below a blank line has names, and one is unlike a record's value."""
         if not self._is_active:
             return False
         if _filled(fields) == self._names:
             return has_title  # Without a title, the file consists of several exports of one table.
-        return self._has_names(fields, self._typed_above)
+        return self._has_names(fields, self._typed_above, counts_shared=True)
 
     def marked(self, rows: Iterable[Row], dialect: Dialect) -> Iterator[Row]:
         """Yield the rows of a CSV file, with `STARTS_TABLE` as the error of those that do.
@@ -129,6 +118,7 @@ class FurtherTables:
         return self._typed_columns(self._sample[:end])
 
     def _typed_columns(self, rows: Sequence[TextRow]) -> list[int]:
+        rows = [row for row in rows if not is_rule(row[1])]
         cells = (
             [text for _, row in rows for text in row[at : at + 1] if text.strip()]
             for at in range(self._widths.stop)
@@ -137,16 +127,21 @@ class FurtherTables:
             at for at, texts in enumerate(cells) if texts and all(map(is_number_or_date, texts))
         ]
 
-    def _has_names(self, fields: Sequence[str], typed: Iterable[int]) -> bool:
-        """Return whether a row has only distinct names, and a word in a `typed` column."""
+    def _has_names(
+        self, fields: Sequence[str], typed: Iterable[int], *, counts_shared: bool = False
+    ) -> bool:
+        """Return whether a row has only distinct names, and a word in a `typed` column.
+
+        With `counts_shared`, a name that the header has too is as good as such a word.
+        """
         names = _filled(fields)
         # A row of another width is invalid anyway, and so are the rows of its table.
         if len(fields) not in self._widths or sorted(names) == sorted(self._names):
             return False
         if not 1 < len(names) == len(set(names)) or any(map(is_number_or_date, names)):
             return False
-        return any(
-            text.strip() not in self._layout.nulls and _WORD.fullmatch(folded_name(text)[:100])
+        return (counts_shared and not set(names).isdisjoint(self._names)) or any(
+            text.strip() not in self._layout.nulls and is_word(text)
             for at in typed
             for text in fields[at : at + 1]
         )

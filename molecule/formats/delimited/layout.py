@@ -25,6 +25,8 @@ class CsvLayout(TableLayout):
     first_row: int = 0
     """The 1-based line where the table starts, or 0 to detect it."""
     escape_formulas: str = "default"
+    is_quote_stated: bool = False
+    """True if the layout sets `quote`, so a quoted field may hold lines that look like rows."""
 
 
 def csv_layout(settings: SettingsReader, *, has_schema: bool = False) -> CsvLayout:
@@ -51,5 +53,6 @@ def csv_layout(settings: SettingsReader, *, has_schema: bool = False) -> CsvLayo
         escape_formulas=settings.choice(
             "escape_formulas", ("default", "strict", "none"), "default"
         ),
+        is_quote_stated=settings.has("quote"),
         **table_settings(settings, has_schema=has_schema),
     )

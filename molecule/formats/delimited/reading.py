@@ -7,17 +7,17 @@ column's kind.
 
 import csv
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
-from functools import partial
+from functools import cache, partial
 from itertools import dropwhile
 from typing import Any, Final
 
 from molecule.formats.delimited.columnar_reading import Block, BlockReader, LineBuffer
 from molecule.formats.delimited.detection import COMMENT_PREFIXES
-from molecule.formats.delimited.extra_rows import FOOTER_ROWS_MAX, SKIPPED, ExtraRows
+from molecule.formats.delimited.extra_rows import FOOTER_ROWS_MAX, SKIPPED, ExtraRows, another_table
 from molecule.formats.delimited.file_notation import FileNotation, may_group_digits, typed_columns
-from molecule.formats.delimited.further_tables import STARTS_TABLE, another_table
+from molecule.formats.delimited.further_tables import STARTS_TABLE
 from molecule.formats.delimited.layout import CsvLayout
 from molecule.formats.delimited.record_numbering import RowNumbers
 from molecule.formats.delimited.rounded_codes import EXPONENT, RoundedCodes
@@ -75,7 +75,7 @@ def csv_records(
         table.dialect,
         table.widths,
         options.record_bytes_max,
-        options.report.warn,
+        doubts_quotes=not (layout.is_quote_stated or options.is_literal),
     )
     reader = table.further.marked(split, table.dialect)
     rows: Iterable[Row | Block] = reader
@@ -88,13 +88,13 @@ def csv_records(
             buffer, table, layout, bytes_max, notation=notation, extra=extra, codes=codes
         )
         rows = blocks.between(reader)
-    if layout.footer_rows is None:
+    if layout.footer_rows:
+        rows = _without_footer(rows, layout.footer_rows, table)
+    if layout.footer_rows != 0:
         whole = RowReader(below_header, table.dialect, table.widths, options.record_bytes_max)
         marks = _decimal_marks(table, options, layout)
         sums = partial(ColumnSums, len(table.names), marks, is_literal=options.is_literal)
-        rows = _with_judged_footer(rows, whole if resumed else None, table, extra, sums)
-    elif layout.footer_rows:
-        rows = _without_footer(rows, layout.footer_rows, table)
+        rows = _with_judged_totals(rows, whole if resumed else None, table, extra, sums)
     builder = _RecordBuilder(table, options, layout, notation, extra, codes=codes)
     yield from link_parts(builder.records(rows, numbers))
 
@@ -143,25 +143,37 @@ def _without_footer(rows: Iterable[Row | Block], count: int, table: Table) -> It
                 yield held.popleft()
 
 
-def _with_judged_footer(
+def _with_judged_totals(
     rows: Iterable[Row | Block],
     whole: Iterable[Row] | None,
     table: Table,
     extra: ExtraRows,
     new_sums: Callable[[], ColumnSums],
 ) -> Iterator[Row | Block]:
-    """Skip a last row of column sums, and mark the last rows that look like a footer as invalid.
+    """Skip a last row of column sums, and mark subtotals and other footers as invalid.
 
-    If `rows` starts at a resume point, `whole` holds all rows, and is read only to judge a footer.
+    If `rows` starts at a resume point, `whole` holds all rows, and is read only to judge such rows.
     """
+
+    @cache
+    def verdicts_of_whole() -> dict[int, str]:
+        sums, tail = new_sums(), deque[Row]()
+        read = _before_tail(whole or (), table, sums, tail, extra.add)
+        verdicts = {row[0]: row[3] for row in read if not isinstance(row, Block) and row[3]}
+        return verdicts | extra.judge_footer([(row[0], row[2]) for row in tail], sums)
+
+    def look_up(line: int, fields: Sequence[str], *_: object) -> str:
+        return "" if extra.label_of(fields) is None else verdicts_of_whole().get(line, "")
+
     sums, tail = new_sums(), deque[Row]()
-    yield from _before_tail(rows, table, sums, tail)
+    yield from _before_tail(rows, table, sums, tail, extra.add if whole is None else look_up)
     judged = [(row[0], row[2]) for row in tail]
-    if whole is not None and extra.may_have_footer(judged):
-        sums, whole_tail = new_sums(), deque[Row]()
-        deque(_before_tail(whole, table, sums, whole_tail), maxlen=0)
-        judged = [(row[0], row[2]) for row in whole_tail]
-    verdicts = extra.judge_footer(judged, sums)
+    if whole is None:
+        verdicts = extra.judge_footer(judged, sums)
+    elif extra.may_have_footer(judged):
+        verdicts = verdicts_of_whole()
+    else:
+        verdicts = {line: look_up(line, fields) for line, fields in judged}
     for line, content, fields, error in tail:
         if (verdict := verdicts.get(line, "")) != SKIPPED:
             yield (
@@ -173,25 +185,30 @@ def _with_judged_footer(
 
 
 def _before_tail(
-    rows: Iterable[Row | Block], table: Table, sums: ColumnSums, tail: deque[Row]
+    rows: Iterable[Row | Block],
+    table: Table,
+    sums: ColumnSums,
+    tail: deque[Row],
+    add: Callable[[int, Sequence[str], int, ColumnSums], str],
 ) -> Iterator[Row | Block]:
-    """Yield and add up all but the last rows, which are left in `tail`."""
+    """Yield and `add` all but the last rows, which are left in `tail`."""
     blank_starts = {bytes([byte]) for byte in b" \t\r\n\x1a" + table.dialect.delimiter.encode()}
     has_columns = len(table.names) > 1
     try:
         for row in rows:
             if isinstance(row, Block):
                 while tail:
-                    sums.add(tail[0][2], len(tail[0][1]))
-                    yield tail.popleft()
+                    line, content, fields, error = tail.popleft()
+                    verdict = add(line, fields, len(content), sums)
+                    yield line, content, fields, error or verdict
                 sums.add_columns(row.fields, len(row.records.value))
                 yield row
             elif not (row[1][:1] in blank_starts and has_columns and is_blank(row, table.dialect)):
                 tail.append(row)
                 if len(tail) > FOOTER_ROWS_MAX:
-                    first = tail.popleft()
-                    sums.add(first[2], len(first[1]))
-                    yield first
+                    line, content, fields, error = tail.popleft()
+                    verdict = add(line, fields, len(content), sums)
+                    yield line, content, fields, error or verdict
     except UnreadableInput:
         yield from tail
         raise
@@ -230,7 +247,7 @@ class _RecordBuilder:
         names, dialect = self._table.names, self._table.dialect
         width, bytes_max = len(names), self._options.record_bytes_max
         is_plain = not (self._converted or self._unnamed or dialect.trim)
-        notation, starts = self._notation, self._extra.starts
+        notation, may_be_extra = self._notation, self._extra.may_be_extra
         for row in rows:
             if isinstance(row, Block):
                 yield row.records
@@ -248,7 +265,7 @@ class _RecordBuilder:
             if not is_regular and self._is_skipped(row):
                 continue
             number, part = numbers.locate(line)
-            if not error and ("" in fields or fields[0] in starts):
+            if not error and may_be_extra(fields):
                 if (error := self._extra.judge(line, fields)) == SKIPPED:
                     continue
                 row = line, content, fields, error  # noqa: PLW2901

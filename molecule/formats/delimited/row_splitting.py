@@ -11,8 +11,9 @@ Invariant: a row depends only on its own line and later ones, so reading can res
 """
 
 import csv
+import re
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final, NamedTuple
 
@@ -27,6 +28,8 @@ LOOKAHEAD_BYTES: Final = 8 * 1024 * 1024
 _FIELD_LENGTH_MAX: Final = 2**31 - 1
 _QUOTE_FIX: Final = "if quotes are ordinary characters in this file, set layout.quote: none"
 UNCLOSED_QUOTE: Final = f"invalid CSV: a quoted field is not closed; {_QUOTE_FIX}"
+_NUMBER: Final = re.compile(r"\W{0,2}[A-Z]{0,4}-?\d[-\d.,:/T ]*\W?")
+"""A number, a date or a code."""
 _TEXT_AFTER_QUOTE: Final = f"invalid CSV: a closing quote is followed by text; {_QUOTE_FIX}"
 
 
@@ -86,7 +89,8 @@ def csv_reader(lines: Iterable[str], dialect: Dialect) -> "Reader":
 class RowReader:
     """Iterates over the rows in numbered lines.
 
-    `widths` holds the valid numbers of fields. If it is empty, any number is valid.
+    `widths` holds the valid numbers of fields. If it is empty, any number is valid. With
+    `doubts_quotes`, a row is malformed if its lines would be rows without their quotes.
     """
 
     def __init__(
@@ -95,7 +99,8 @@ class RowReader:
         dialect: Dialect,
         widths: Sequence[int],
         bytes_max: int,
-        warn: Callable[[str], None] | None = None,
+        *,
+        doubts_quotes: bool = False,
     ) -> None:
         self._lines = lines
         self._dialect = dialect
@@ -103,7 +108,7 @@ class RowReader:
         self._bytes_max = bytes_max
         self._ahead: deque[_Continuation] = deque()
         """The scanned lines after the current one. All but the last end inside quotes."""
-        self._warn = warn
+        self._doubts_quotes = doubts_quotes
         # By default the csv module rejects fields over 128 KiB.
         csv.field_size_limit(_FIELD_LENGTH_MAX)
 
@@ -144,15 +149,43 @@ class RowReader:
         is_valid = width + delimiters in self._widths and len(content) + size <= self._bytes_max
         if not is_valid and are_rows and self._is_row_like(end.line[1]):
             return number, content, [], UNCLOSED_QUOTE
-        if self._warn and row_like == lines and self._is_row_like(content):
-            self._warn(
-                f"line {number}: a quoted field spans lines up to line {end.line[0]} that look "
-                f"like rows, and they were read as one record; {_QUOTE_FIX}"
+        error, parts = "", [content, *(item.line[1] for item in self._ahead)]
+        if self._doubts_quotes and are_rows and self._are_merged_rows(parts, width - 1):
+            error = (
+                f"quotes join lines {number} to {end.line[0]}, which look like separate rows; "
+                f"{_QUOTE_FIX}; if they are one record, set layout.quote: '{self._dialect.quote}'"
             )
-            self._warn = None  # Once per file is enough.
-        content += b"".join(item.line[1] for item in self._ahead)
+        content = b"".join(parts)
         self._ahead.clear()
-        return number, content, split_line(self._decode(content), self._dialect)[0], ""
+        return number, content, split_line(self._decode(content), self._dialect)[0], error
+
+    def _are_merged_rows(self, lines: Sequence[bytes], quoted: int) -> bool:
+        """Return whether lines are rows, between two stray quotes in the column `quoted`.
+
+        The lines of an address can have as many commas as rows. But spaces follow those, and its
+        numbers are in other columns on each line.
+        """
+        dialect = self._dialect
+        has_other_quotes = b"".join(lines).count(dialect.quote.encode()) > len('""')
+        if has_other_quotes or not self._is_row_like(lines[0]):
+            return False
+        texts = [self._decode(line).rstrip("\r\n") for line in lines if self._is_row_like(line)]
+        rows = [text.split(dialect.delimiter) for text in texts]
+        inner = "\n".join(texts).partition(dialect.quote)[2].rpartition(dialect.quote)[0]
+        delimiters = inner.count(dialect.delimiter)
+        if not dialect.trim and inner.count(f"{dialect.delimiter} ") * 2 >= delimiters:
+            return False
+        counts = [
+            sum(_NUMBER.fullmatch(text[:40]) is not None for text in column)
+            for at, column in enumerate(zip(*rows, strict=False))
+            if at != quoted
+        ]
+        alike, mixed = (
+            sum(n * 2 > len(rows) for n in counts),
+            sum(0 < n * 2 <= len(rows) for n in counts),
+        )
+        is_full = delimiters > 1 and all(row[0].strip() for row in rows)
+        return alike >= mixed and (alike > 0 or is_full)
 
     def _decode(self, content: bytes) -> str:
         # A line that exceeds the size limit may have been cut inside a character.

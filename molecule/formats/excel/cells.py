@@ -135,6 +135,13 @@ def _shows_time(number_format: str) -> bool:
     return not {"h", "s"}.isdisjoint(_FORMAT_LITERALS.sub("", number_format).lower())
 
 
+@lru_cache(maxsize=64)
+def shows_only_time(number_format: str) -> bool:
+    """Return whether a format such as `hh:mm` shows a time without a date."""
+    has_date = not {"d", "y"}.isdisjoint(_FORMAT_LITERALS.sub("", number_format).lower())
+    return _shows_time(number_format) and not has_date
+
+
 def _duration(value: dt.timedelta) -> str:
     """Format a duration as ISO 8601, in hours, minutes and seconds."""
     sign = "-" if value < dt.timedelta() else ""

@@ -12,10 +12,11 @@ from molecule.formats.delimited.extra_rows import (
     SKIPPED,
     ExtraRows,
     TextRow,
+    another_table,
     check_header,
 )
 from molecule.formats.delimited.file_notation import FileNotation, may_group_digits, typed_columns
-from molecule.formats.delimited.further_tables import FurtherTables, another_table
+from molecule.formats.delimited.further_tables import FurtherTables
 from molecule.formats.excel.cells import (
     InvalidCell,
     cell_value,
@@ -184,7 +185,7 @@ class SheetReader:
             line, fields = text
             if not verdict and line in table_starts:
                 raise another_table(line)
-            if not verdict and ("" in fields or fields[0] in extra.starts):
+            if not verdict and extra.may_be_extra(fields):
                 verdict = extra.judge(line, fields)
             if verdict and verdict != SKIPPED:
                 self._problems[line] = verdict
@@ -194,8 +195,8 @@ class SheetReader:
             tail.append(each)
             if len(tail) > FOOTER_ROWS_MAX * has_footer:
                 first, text = tail.popleft()
-                sums.add(text[1], sum(map(len, text[1])) + len(columns))
-                if is_kept(text):
+                size = sum(map(len, text[1])) + len(columns)
+                if is_kept(text, extra.add(*text, size, sums)):
                     yield first
         verdicts = extra.judge_footer([text for _, text in tail], sums)
         yield from (row for row, text in tail if is_kept(text, verdicts.get(row[0], "")))

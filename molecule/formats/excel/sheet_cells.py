@@ -4,6 +4,7 @@ Its own iterator is several times slower, and needs a second pass to tell a form
 result from an empty cell. Import this module only after checking that the library is installed.
 """
 
+import datetime as dt
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from functools import cache, cached_property
@@ -13,6 +14,8 @@ from openpyxl.cell.read_only import ReadOnlyCell
 from openpyxl.utils import column_index_from_string
 from openpyxl.worksheet._reader import FORMULA_TAG, ROW_TAG, VALUE_TAG, WorkSheetParser
 from openpyxl.xml.functions import iterparse
+
+from molecule.formats.excel.cells import shows_only_time
 
 
 @dataclass(slots=True)
@@ -33,6 +36,8 @@ class Cell:
 _EMPTY: Final = Cell()
 _PLACEHOLDERS: Final = ("0", "0.0")
 """The results that libraries save for a formula which they have not calculated."""
+_DURATION_DAYS_MAX: Final = 10_000
+"""A larger number is a moment after 1927, whose date its format may hide."""
 
 
 class SheetCells:
@@ -120,4 +125,9 @@ class SheetCells:
         is_unsaved = value is None and kind != "str"
         if is_unsaved and element.find(FORMULA_TAG) is not None:
             return Cell("formula", "f")
+        is_serial = type(value) is dt.datetime and element.get("t", "n") == "n"
+        if is_serial and shows_only_time(self._format_of(style)):
+            days = float(element.findtext(VALUE_TAG))
+            if abs(days) < _DURATION_DAYS_MAX:
+                value = dt.timedelta(milliseconds=round(days * 86_400_000))
         return Cell(value, kind, style, self._format_of)

@@ -27,6 +27,9 @@ ODD_LINES = [
     "Total,,1",
     "id,name,amount",
     "Subtotal,,2",
+    "--,----,---",
+    "0,North Total,0.5",
+    "site,name,land",
     "\nReturns,,",
     "\nsite,town,land",
 ]

@@ -101,5 +101,5 @@ CELL = st.text(alphabet=st.sampled_from("ab,\"\n \r;'|"), max_size=6)
 def test_written_rows_are_read_back(
     rows: list[dict[str, str]], delimiter: str, has_header: bool
 ) -> None:
-    layout = {"delimiter": delimiter, "header": has_header, "columns": ["a", "b"]}
+    layout = {"delimiter": delimiter, "header": has_header, "columns": ["a", "b"], "quote": '"'}
     assert read_rows(written(rows, layout), layout) == rows

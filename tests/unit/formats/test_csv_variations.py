@@ -226,10 +226,40 @@ def test_a_stray_quote_spoils_only_its_own_row(last):
     assert "layout.quote: none" in outcome.bad["2"]
 
 
-def test_rows_merged_by_lone_quotes_are_reported():
-    content = 'id\ttext\tqty\n1\tBolt\t5\n2\t"\t6\n3\t"\t7\n'
-    assert "line 3: a quoted field spans lines" in parse(content).warnings
-    assert [record["qty"] for record in parse(content, {"quote": "none"}).records] == list("567")
+@pytest.mark.parametrize(
+    "rows",
+    [
+        '1\t"\t6\n2\t"\t7',
+        '1,"Pipe,5\n2,Bolt,n/a\n3,Ring 2",7',
+        'A1,"Pipe,x\nA2,Bolt, long,y\nA3,Nut,y\nA4,Ring",z',
+        'Ann,"Pipe,red\nBob,Ring",blue',
+    ],
+)
+def test_rows_that_stray_quotes_would_merge_are_invalid(rows):
+    mark = "\t" if "\t" in rows else ","
+    content = "id,text,qty\n{}\n9,Cap,9\n".replace(",", mark).format(rows)
+    outcome = parse(content)
+    assert [record["id"] for record in outcome.records] == ["9"]
+    assert "look like separate rows" in outcome.bad["2"]
+    assert len(parse(content, {"quote": "none"}).records) > 2
+    assert len(parse(content, {"quote": '"'}).records) == 2
+
+
+@pytest.mark.parametrize(
+    ("before", "text", "after"),
+    [
+        ("1,", "Main St\nSpringfield, IL", ""),
+        ("1,", "Main St\nBonn,DE", ""),
+        ("Ann,", "Main St\nBonn,DE", ""),
+        ("Ann,", "Main St, 4\n53111, Bonn", ",7"),
+        ("1,Ann,", "Main St\nBonn,NRW,DE", ""),
+        ("1,", "Main St\nBonn", ",7"),
+    ],
+)
+def test_an_address_keeps_its_line_break(before, text, after):
+    header = ",".join("abc"[: (before + after).count(",") + 1])
+    outcome = parse(f'{header}\n{before}"{text}"{after}\n', {"delimiter": ","})
+    assert ([text in one.values() for one in outcome.records], outcome.bad) == ([True], {})
 
 
 def test_an_oversized_cell_is_one_bad_record(monkeypatch):

@@ -157,12 +157,16 @@ def test_a_last_row_that_is_no_record_is_invalid_whatever_its_label(format_, cou
         ("Long steel bolt", "Short brass screw", {}, True),
         (4711, "Prices exclude VAT", {"article": "text"}, False),
         (4711, "End", {}, False),
+        (4711, "Fin", {"article": "text"}, False),
+        ("A-7", "END", {"article": "text"}, False),
+        ("BOLT", "END", {"article": "text"}, False),
+        ("Bolt", "Nut", {"article": "text"}, True),
     ],
 )
 def test_a_lone_last_cell_that_fits_its_column_is_a_record(format_, above, last, kinds, is_record):
     content = a_file(format_, ["article", "price"], [above, 2.5], [last, None])
     _, judged = outcome(format_, content, kinds=kinds)[0]
-    assert judged["article"] == last if is_record else "looks like a note" in judged
+    assert judged["article"] == last if is_record else "footer_rows to 1" in judged
 
 
 @BOTH
@@ -178,6 +182,12 @@ def test_a_lone_last_cell_that_fits_its_column_is_a_record(format_, above, last,
         [["Ann", "x", 0], ["Bob", "x", 19.99], ["Cy", "x", 0], ["Di", "x", 19.99]],
         [["Ann", "x", 10.5], ["Bob", "x", 20.25], ["Ann", "x", 30.75]],
         [["Shell", "x", 10.5], ["BP", "x", 20.25], ["Total Energies", "x", 7]],
+        [["Shell", "x", 10], ["Total Ltd", "x", 25], *[["Eni", "x", 7]] * 9],
+        [["Shell", "x", 5], ["Eni", "x", 7], ["BP", "x", 2]],
+        [["Car", "x", 5], ["Van", "x", 7], ["Trailer", "x", 9]],
+        [["Ann", "x", 5], ["Bob", "x", 7], ["Cy", None, 2]],
+        [["Ann", "x", 5], ["Bob", "x", 7], ["Cy", "ill", "absent"], ["Di", "x", 1]],
+        [["Ann", "x", 5], ["---", "---", 7], ["Cy", "x", 1]],
     ],
 )
 def test_records_that_resemble_extra_rows_stay(format_, rows):
@@ -235,6 +245,90 @@ def test_a_last_row_of_sums_is_no_record(format_, count, sign, label, is_skipped
 def test_a_doubtful_sum_is_invalid(format_, rows):
     *records, last = outcome(format_, a_file(format_, ["name", "n", "amount"], *rows))[0]
     assert (len(records), "looks like a row of totals" in last) == (len(rows) - 1, True)
+
+
+def rows_and_reasons(format_, *rows, **settings):
+    values, _ = outcome(format_, a_file(format_, *rows), in_blocks=True, **settings)
+    return [one if isinstance(one, str) else next(iter(one.values())) for one in values]
+
+
+@BOTH
+@pytest.mark.parametrize("count", [1, 2, 300])
+@pytest.mark.parametrize("label", [["North Total", "EUR"], ["North", "Total"]])
+@pytest.mark.parametrize("settings", [{}, {"footer_rows": 1}])
+def test_a_subtotal_without_a_gap_is_invalid(format_, count, label, settings):
+    rows, rule = [["Ann", "EUR", 2.5]] * count, ["-----"] * 3
+    group = [*rows, rule, [*label, 2.5 * count]]
+    header, last = ["name", "unit", "amount"], ["Total", None, 5 * count]
+    read_ = rows_and_reasons(format_, header, rule, *group, *group, last, **settings)
+    reason = "the row looks like a row of totals; if it is a record, set layout.footer_rows to 0"
+    assert read_ == [*["Ann"] * count, reason] * 2
+
+
+def test_a_subtotal_is_found_after_resuming():
+    start = b"name,amount\n" + b"Ann,1.25\n" * 500
+    content = start + b"Bob,1\nNorth Total,626\nCy,1\nTotal Ltd,3\n" + b"Di,1\n" * 9 + b"TRL,512\n"
+    mark = Mark(len(start), 501, 500)
+    records = ResumableRecords(lambda at: iter([content[at:]]), ReadOptions("csv"), mark)
+    assert [one.line for one in records if isinstance(one, BadRecord)] == [503, 515]
+
+
+@BOTH
+@pytest.mark.parametrize("count", [3, 300])
+@pytest.mark.parametrize(
+    ("first", "label", "more"),
+    [("Ann", "TRAILER", 0), ("ANN", "TRAILER", 2), ("A1", "Zeilen", 1), ("17", "Trailer", 40)],
+)
+def test_a_trailer_is_invalid(format_, count, first, label, more):
+    rows = [["name", "n"], *[[first, 7]] * count, [label, count + more]]
+    *records, trailer = rows_and_reasons(format_, *rows)
+    assert records == [first] * count
+    assert "looks like a trailer; to skip it, set layout.footer_rows to 1" in trailer
+
+
+@BOTH
+def test_dashes_hide_no_sum(format_):
+    rows = [["name", "n"], ["====", "=="], *[["Ann", 1.25]] * 300, ["---", "---"]]
+    rows[1] = ["____", "__"] if format_ == "excel" else rows[1]  # Excel would take a formula.
+    *records, total = rows_and_reasons(format_, *rows, ["Saldo", 375], ["---", "---"])
+    assert (records, "footer_rows to 2" in total) == (["Ann"] * 300, True)
+
+
+@BOTH
+@pytest.mark.parametrize("count", [2, 300])
+@pytest.mark.parametrize(
+    ("header", "row", "second"),
+    [
+        (["sku", "qty"], ["A1", 2], [["site", "town"], ["W1", "Bonn"]]),
+        (["name", "qty"], ["Ann", 2], [["name", "returned"], ["Bob", 1]]),
+        (["name", "town", "land"], ["Ann", "Bonn", "DE"], [["name", "land", "job"], list("xyz")]),
+        (["name", "town"], ["Ann", "Bonn"], [[], ["job", "name"], ["Cook", "Bob"]]),
+    ],
+)
+def test_a_second_table_needs_neither_a_blank_line_nor_numbers(format_, count, header, row, second):
+    rows = [header, *[row] * count, *second, *second[-1:] * 20]
+    with pytest.raises(UnreadableInput, match="starts another table"):
+        rows_and_reasons(format_, *rows)
+    assert rows_and_reasons(format_, *rows, footer_rows=22) == [row[0]] * count
+
+
+@pytest.mark.parametrize(
+    ("days", "shown", "value"),
+    [
+        (0.5, "hh:mm", "12:00:00"),
+        (1, "hh:mm", "PT24H0M0S"),
+        (1.0625, "h:mm AM/PM", "PT25H30M0S"),
+        (70, "hh:mm:ss", "PT1680H0M0S"),
+        (-0.25, "hh:mm", "-PT6H0M0S"),
+        (1.5, "dd.mm.yyyy hh:mm", "1900-01-01T12:00:00"),
+        (46082.5, "hh:mm", "2026-03-01T12:00:00"),
+    ],
+)
+def test_a_time_beyond_a_day_is_a_duration(days, shown, value):
+    book = openpyxl.Workbook()
+    book.active.append(["worked"])
+    book.active.cell(2, 1, days).number_format = shown
+    assert outcome("excel", saved(book))[0] == [{"worked": value}]
 
 
 def test_a_sum_is_found_after_resuming():
