@@ -21,16 +21,16 @@ def refusal(file: str, *problems: str) -> Failure:
     )
 
 
-def decode(content: bytes, file: str) -> tuple[str, bool]:
-    """Return the text, and whether it was Unicode. Any other encoding is read as Windows-1252."""
+def decode(content: bytes, file: str) -> str:
+    """Return the text of a file in UTF-8, or in UTF-16 with a byte order mark."""
     if content.startswith((b"PK\x03\x04", b"\xd0\xcf\x11\xe0")):
         raise refusal(file, "it is a workbook; save it as CSV")
-    if content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
-        return content.decode("utf-16", errors="replace"), True
+    is_utf16 = content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
     try:
-        return content.decode("utf-8-sig"), True
-    except UnicodeDecodeError:
-        return content.removeprefix(codecs.BOM_UTF8).decode("cp1252", errors="replace"), False
+        return content.decode("utf-16" if is_utf16 else "utf-8-sig")
+    except UnicodeDecodeError as error:
+        problem = f"byte {error.start} is not valid {'UTF-16' if is_utf16 else 'UTF-8'}"
+        raise refusal(file, f"{problem}; save the file as CSV UTF-8") from None
 
 
 def records(text: str, file: str, layout: sheet_rows.Layout) -> Iterator[tuple[int, list[str]]]:

@@ -108,7 +108,7 @@ def decode(content: bytes, file: str) -> list[Row]:
 
 def _records(content: bytes, file: str) -> Iterator[tuple[int, dict[str, str]]]:
     # IDs and answers are ASCII, so a wrong guess of the encoding can affect only a note.
-    text, _ = saved_sheets.decode(content, file)
+    text = saved_sheets.decode(content, file)
     (first, header), *records = saved_sheets.records(text, file, _LAYOUT)
     names = [cell.strip().lower() for cell in header]
     for name in (*_REQUIRED, "note"):

@@ -90,12 +90,9 @@ def import_(
 ) -> None:
     """Change the sites' addresses, values and credentials to those in a CSV file."""
     try:
-        text, is_unicode = saved_sheets.decode(file.read_bytes(), str(file))
+        text = saved_sheets.decode(file.read_bytes(), str(file))
     except OSError as error:
         raise saved_sheets.refusal(str(file), str(error.strerror)) from None
-    if not is_unicode:
-        # A wrong guess would change an address or a secret.
-        raise saved_sheets.refusal(str(file), "it is not Unicode; save it as CSV UTF-8")
     body = {"csv": text, "reason": reason}
     _review(environment, body, str(file), plan=plan, yes=yes, shared=shared)
 

@@ -29,7 +29,6 @@ class Sheet:
 
     file: str
     rows: dict[int, dict[str, str]]
-    is_unicode: bool
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,7 +43,7 @@ class Correction:
 
 def read(content: bytes, file: str) -> Sheet:
     """Parse a file. Raises `Failure` if its cells cannot be assigned to columns."""
-    text, is_unicode = saved_sheets.decode(content, file)
+    text = saved_sheets.decode(content, file)
     (first, header), *records = saved_sheets.records(text, file, _LAYOUT)
     # A field may differ from one of the export's own columns only by case.
     renamed = set(COLUMNS) - set(header)
@@ -64,7 +63,7 @@ def read(content: bytes, file: str) -> Sheet:
                 "column one cell, and quote a cell that contains the separator",
             )
         rows[number] = {name: record[index] for index, name in named.items()}
-    return Sheet(file, rows, is_unicode)
+    return Sheet(file, rows)
 
 
 def corrections(
@@ -78,7 +77,7 @@ def corrections(
         for name, value in fields_of(one["row"]).items():
             if examples.get(name) is None:
                 examples[name] = value
-    comparison = _Comparison(examples, accepted, sheet.is_unicode)
+    comparison = _Comparison(examples, accepted)
     compared: dict[str, Correction] = {}
     problems = []
     for number, row in sheet.rows.items():
@@ -121,7 +120,6 @@ class _Comparison:
     examples: Mapping[str, Any]
     """A value of each field, whose type a cell gets if it was empty."""
     accepted: Collection[str]
-    is_unicode: bool
 
     def of_row(self, number: int, row: Mapping[str, str], exported: Exported) -> Correction:
         original, changed = fields_of(exported["row"]), {}
@@ -155,8 +153,6 @@ class _Comparison:
         return similar[0] if len(similar) == 1 else name
 
     def _check(self, name: str, original: Any, text: str) -> None:
-        if not (self.is_unicode or text.isascii()):
-            raise ValueError(f"the encoding of {text!r} is unknown; save the file as CSV UTF-8")
         if column_of(name) in self.accepted:
             return
         consent = f"add --accept-column {column_of(name)!r} if you meant it"

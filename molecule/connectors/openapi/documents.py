@@ -111,14 +111,10 @@ class Documents:
         return loaded
 
 
-def decode(content: bytes) -> str:
-    """Return the text of a file in UTF-8, UTF-16 or Windows-1252."""
-    if content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
-        return content.decode("utf-16", "replace")
-    try:
-        return content.decode("utf-8-sig")
-    except UnicodeDecodeError:
-        return content.decode("cp1252", "replace")
+def decode(content: bytes, errors: str = "strict") -> str:
+    """Return the text of a file in UTF-8, or in UTF-16 with a byte order mark."""
+    is_utf16 = content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
+    return content.decode("utf-16" if is_utf16 else "utf-8-sig", errors)
 
 
 def short_text(text: str, length_max: int = 160) -> str:
@@ -132,6 +128,10 @@ def short_text(text: str, length_max: int = 160) -> str:
 def _parse(content: bytes) -> Any:
     try:
         return plain_yaml.load(decode(content))
+    except UnicodeDecodeError as error:
+        raise InvalidConfig(
+            f"byte {error.start} is not valid {error.encoding.upper()}; save the file as UTF-8"
+        ) from None
     except InvalidConfig as error:
         raise InvalidConfig(f"line {error.facts['line']}: {error.message}") from None
 

@@ -24,7 +24,7 @@ class OpenApi:
 
     def detects(self, content: bytes) -> bool:
         """Look for the version field, which may be anywhere if the keys are sorted."""
-        text = decode(content)
+        text = decode(content, "replace")
         return not text.lstrip().startswith("<") and _VERSION_FIELD.search(text) is not None
 
     def read(self, description: Description) -> ImportResult:

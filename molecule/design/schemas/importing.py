@@ -74,7 +74,8 @@ def import_files(request: ImportRequest, kind: str = "", main: str = "") -> Impo
         raise InvalidConfig(f"unknown kind {kind}; {field_lists.nearest(kind, IMPORTERS)}")
     try:
         request = _unpacked(request)
-        texts = {path: decode(request.files[path]) for path in request.paths}
+        # These texts only select the importer, which decodes its files as they declare.
+        texts = {path: decode(request.files[path], "replace") for path in request.paths}
         if not any(text.strip() for text in texts.values()):
             raise InvalidConfig("there is nothing to import, because the files are empty")
         kind = kind or next(key for key, one in IMPORTERS.items() if _matching(one, texts))

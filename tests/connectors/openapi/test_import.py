@@ -133,12 +133,14 @@ def test_openapi_3_1():
     assert [one.location for one in imported.unsupported] == ["#/webhooks/paid"]
 
 
-@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "cp1252"])
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
 def test_the_encoding_and_format_do_not_matter(encoding):
     text = shop.SHOP.replace("Shop,", "Café,")
     as_json = json.dumps(plain_yaml.load(text), ensure_ascii=False)
     for variant in (text.replace("\n", "\r\n"), as_json):
         assert shop.imported(variant.encode(encoding)).file == shop.imported(text).file
+    with pytest.raises(InvalidConfig, match="is not valid UTF-8; save the file as UTF-8"):
+        shop.imported(text.encode("cp1252"))
 
 
 @pytest.mark.parametrize(

@@ -29,7 +29,7 @@ def correct(edit, rows=(FIRST, SECOND), *, encoding="utf-8-sig", accepted=(), co
     return [(one.dead_letter, one.document) for one in result]
 
 
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "cp1252"])
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
 @pytest.mark.parametrize("separator", ",;\t")
 def test_only_changed_cells_change_and_rows_keep_their_source_order(encoding, separator):
     def edit(text):
@@ -40,6 +40,12 @@ def test_only_changed_cells_change_and_rows_keep_their_source_order(encoding, se
 
     expected = [("7.1", FIRST | {"count": 3}), ("7.10", SECOND | {"count": 4.5})]
     assert correct(edit, encoding=encoding) == expected
+
+
+def test_a_file_in_another_encoding_is_refused():
+    with pytest.raises(Failure) as raised:
+        correct(lambda text: f"Köln\r\n{text}", encoding="cp1252")
+    assert raised.value.why == "byte 1 is not valid UTF-8; save the file as CSV UTF-8"
 
 
 def test_deleted_rows_and_columns_stay_as_they_were():

@@ -120,7 +120,7 @@ def test_the_export_keeps_cells_as_text_and_overwrites_nothing(shell: Shell) -> 
     assert "File exists" in shell.run("execution", "doubts", "--csv", "doubts.csv").stderr
 
 
-@pytest.mark.parametrize(("delimiter", "encoding"), [(";", "cp1252"), ("\t", "utf-16")])
+@pytest.mark.parametrize(("delimiter", "encoding"), [(";", "utf-8-sig"), ("\t", "utf-16")])
 def test_answers_apply_once_and_blank_rows_stay_in_doubt(
     shell: Shell, service: Node, delimiter: str, encoding: str
 ) -> None:
