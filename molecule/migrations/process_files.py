@@ -18,7 +18,7 @@ from molecule.config import Limits
 from molecule.definition.syntax import removed_settings, yaml_editing
 from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.safe_yaml import YamlNode, load
-from molecule.migrations import process_settings
+from molecule.migrations import process_settings, text_formulas
 from molecule.migrations.process_settings import RENAMED, SETTINGS, Part, Setting, Value
 from molecule.support import sql_tokens
 
@@ -99,12 +99,14 @@ def migrate(
     *,
     has_defaults_of_0_5: bool = False,
     cascades: bool = False,
+    guards_formulas: bool = False,
     urls: Mapping[str, Sequence[str]] | None = None,
 ) -> MigratedFile:
     """Return one of a folder's files in today's language. An invalid file is returned unchanged.
 
     `cascades` keeps the `sql.replace` of releases before 0.7.0. `urls` are those of each connection
-    in all environments, if they are known.
+    in all environments, if they are known. `guards_formulas` is for a version that may have
+    stored keys from CSV files.
     """
     root = load_stored(folder[path])
     if root is None or root.kind != "map":
@@ -122,6 +124,8 @@ def migrate(
                 cascades=cascades,
                 urls=urls or {},
             )
+            for part in filter(text_formulas.needs_guard, _parts(root) if guards_formulas else ()):
+                editor.set(part, ("layout", "formulas"), "refuse")
         else:
             _migrate_connections(editor, root, is_environment=path.startswith("environments/"))
         return editor

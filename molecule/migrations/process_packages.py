@@ -19,7 +19,7 @@ from typing import Any, Final
 
 import orjson
 
-from molecule.migrations import key_conditions, process_files
+from molecule.migrations import key_conditions, process_files, text_formulas
 from molecule.migrations.process_files import Hold
 
 _RULES_OF_0_5: Final = 9
@@ -41,6 +41,7 @@ _CASCADES_NOTE: Final = (
 )
 _NEW_KEYS: Final = "may now give another key where a field is null or missing"
 _NEW_CELLS: Final = "may now give another key where a cell is merged or its format adds zeros"
+_NEW_FIELDS: Final = 'may now give another key where a CSV field is written as ="00123"'
 _NEW_HEADER: Final = "now sends its own `Idempotency-Key` instead of the effect key"
 _NEW_COLUMNS: Final = (
     "now adds its returned columns, unless it has `output: keep`, to documents that a later step "
@@ -65,7 +66,10 @@ def with_marks(
         package = _replace_start(package, _UNMARKED, _PINNED)
     if cascades and b"sql.replace" in package and not package.endswith(_CASCADING):
         package = package[:-1] + _CASCADING
-    if has_former_keys and key_conditions.may_have_any(package):
+    if has_former_keys and (
+        key_conditions.may_have_any(package)
+        or text_formulas.may_matter(package.decode(errors="replace"))
+    ):
         package = package[:-1] + _FORMER_KEYS
     return package
 
@@ -126,11 +130,17 @@ def migrate(package: bytes) -> bytes:
 @functools.lru_cache(maxsize=64)
 def _migrate(package: bytes) -> bytes:
     content, (is_pinned, cascades) = orjson.loads(package), marks_of(package)
+    texts = "\n".join(f"{path}\n{text}" for path, text in content["files"].items())
+    may_read_keys = has_former_keys(package) and text_formulas.may_matter(texts)
 
     def migrated(*, cascades: bool) -> dict[str, process_files.MigratedFile]:
         return {
             path: process_files.migrate(
-                path, content["files"], has_defaults_of_0_5=is_pinned, cascades=cascades
+                path,
+                content["files"],
+                has_defaults_of_0_5=is_pinned,
+                cascades=cascades,
+                guards_formulas=may_read_keys and key_conditions.CHECKED not in text,
             )
             for path, text in content["files"].items()
             if process_files.may_be_old(path, text) or path.startswith("processes/")
@@ -174,6 +184,9 @@ def _unkept_keys(files: Mapping[str, str]) -> Iterator[str]:
                 f"{one} of {path} {_NEW_COLUMNS}" for one in key_conditions.joined_columns(root)
             )
             yield from (f"{one} of {path} {_NEW_HASH}" for one in key_conditions.xml_hashes(root))
+            yield from (
+                f"{one} in {path} {_NEW_FIELDS}" for one in text_formulas.unguarded(text, files)
+            )
 
 
 def notes(package: bytes) -> list[str]:

@@ -159,6 +159,8 @@ class BlockReader:
         try:
             fields = self._fields(content, lines, held)
             if MARK in content:
+                if self._layout.refuses_formulas:
+                    return None
                 fields = [Column(list(map(shown_text, one.values)), Kind.TEXT) for one in fields]
             named = list(zip(self._table.names, fields, strict=True))
             if any(any(map(str.strip, texts.values)) for name, texts in named if not name):

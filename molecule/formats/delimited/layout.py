@@ -25,13 +25,17 @@ class CsvLayout(TableLayout):
     first_row: int = 0
     """The 1-based line where the table starts, or 0 to detect it."""
     escape_formulas: str = "default"
+    refuses_formulas: bool = False
+    """True if a file with a field such as `="00123"` is unreadable, to protect stored keys."""
     is_quote_stated: bool = False
     """True if the layout sets `quote`, so a quoted field may hold lines that look like rows."""
 
 
 def csv_layout(settings: SettingsReader, *, has_schema: bool = False) -> CsvLayout:
     """Validate and return the CSV settings. Raises `InvalidConfig`."""
-    settings.reject_unknown(*_SETTINGS)
+    # Only the migration of a stored version writes this setting, so no message offers it.
+    refuses_formulas = settings.is_word("formulas", "refuse")
+    settings.reject_unknown(*_SETTINGS, *["formulas"] * refuses_formulas)
     delimiter = settings.character("delimiter", ",") if settings.has("delimiter") else ""
     quote = "" if settings.is_word("quote", "none") else settings.character("quote", '"')
     for name, character in (("delimiter", delimiter), ("quote", quote)):
@@ -53,6 +57,7 @@ def csv_layout(settings: SettingsReader, *, has_schema: bool = False) -> CsvLayo
         escape_formulas=settings.choice(
             "escape_formulas", ("default", "strict", "none"), "default"
         ),
+        refuses_formulas=refuses_formulas,
         is_quote_stated=settings.has("quote"),
         **table_settings(settings, has_schema=has_schema),
     )

@@ -259,7 +259,8 @@ class _RecordBuilder:
                 error = self._codes.problem(fields)
                 row = line, content, fields, error  # noqa: PLW2901
             if MARK in content:
-                fields = list(map(shown_text, fields))
+                if (fields := list(map(shown_text, fields))) != row[2]:
+                    self._check_formula(line)
                 row = line, content, fields, error  # noqa: PLW2901
             is_regular = len(fields) == width and fields[0].strip(" \t\x1a")
             if not is_regular and self._is_skipped(row):
@@ -278,6 +279,15 @@ class _RecordBuilder:
                 continue
             for piece in self._split_at_carriage_returns(row):
                 yield self._record(number, part, piece)
+
+    def _check_formula(self, line: int) -> None:
+        if self._layout.refuses_formulas:
+            raise UnreadableInput(
+                f'line {line} has a field such as ="00123", which is read as 00123, so a stored '
+                "key with the equals sign would not match and its record could be sent again; "
+                "check the keys, add the line `# keys: checked` to the process file, delete any "
+                "`formulas: refuse`, and apply it"
+            )
 
     def _is_skipped(self, row: Row) -> bool:
         content = row[1]

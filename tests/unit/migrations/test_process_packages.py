@@ -8,7 +8,10 @@ import pytest
 from molecule.component.registry import discover
 from molecule.config import Limits
 from molecule.definition import package, version_description
-from molecule.migrations import process_packages
+from molecule.formats.layouts import read_layout
+from molecule.formats.reading import read
+from molecule.formats.records import ReadOptions, UnreadableInput
+from molecule.migrations import process_files, process_packages
 
 REGISTRY = discover(extensions=False)
 FILE = "processes/p.yaml"
@@ -112,6 +115,42 @@ def test_a_stored_version_is_held_if_a_workbook_may_give_other_keys(format_, is_
     old, new = (process_packages.with_marks_of_age(content, at, {12: 1, 13: 9}) for at in (5, 10))
     assert ("its format adds zeros" in opened(old).hold) == is_held
     assert not opened(new).hold
+
+
+@pytest.mark.parametrize(
+    ("head", "layout", "key", "is_refused"),
+    [
+        ("", "", "dedup, key: id", True),
+        ("", ", layout: {trim: true}", "diff, by: id", True),
+        ("", ", layout: {text_formulas: unwrap}", "dedup, key: id", False),
+        ("", "", "distinct, key: id", False),
+        ("# keys: checked\n", "", "dedup, key: id", False),
+    ],
+)
+def test_a_stored_version_refuses_a_field_whose_key_has_changed(head, layout, key, is_refused):
+    steps = f"{{id: rows, type: split, format: csv{layout}}}, {{id: new, type: {key}}}"
+    old = process_packages.with_marks_of_age(stored(steps, 2, head), 5, {12: 1, 13: 9})
+    assert not opened(old).hold
+    text = package.contents(old)["files"][FILE]
+    settings = process_files.load_stored(text).plain()["steps"][0].get("layout")
+
+    def last_id(field):
+        options = ReadOptions("csv", layout=read_layout("csv", settings), in_blocks=True)
+        content = b"id,n\n" + b"7,1\n" * 200 + b"%s,1\n" % field * 20
+        return list(read([content], options))[-1].value["id"]
+
+    assert last_id(b"007") == "007"
+    if is_refused:
+        with pytest.raises(UnreadableInput, match=r"line 202 .* `# keys: checked`"):
+            last_id(b'="007"')
+    else:
+        assert last_id(b'="007"') == "007"
+
+
+def test_a_stored_version_is_held_if_a_function_reads_its_keys_from_csv():
+    steps = """{id: s, type: split, path: "$records(text, 'csv')"}, {id: d, type: diff, by: id}"""
+    old = process_packages.with_marks_of_age(stored(steps, 2), 5, {12: 1, 13: 9})
+    assert "`$records` in processes/p.yaml may now give another key" in opened(old).hold
 
 
 def test_a_stored_version_is_held_if_its_own_idempotency_key_was_not_sent():
