@@ -45,7 +45,7 @@ def test_csv_is_read_back(data, width, delimiter, charset, line_end):
     names = [f"c{at}" for at in range(width)]
     cell = st.text(',;\t|"\n\r a1#ü', max_size=5)
     rows = data.draw(st.lists(st.fixed_dictionaries(dict.fromkeys(names, cell)), min_size=1))
-    layout = {"delimiter": delimiter, "line_end": line_end, "quote": '"'}
+    layout = {"delimiter": delimiter, "line_end": line_end, "quote": '"', "footer_rows": 0}
     assert round_trip(rows, "csv", layout, charset) == rows
 
 
@@ -54,7 +54,8 @@ def test_csv_is_read_back(data, width, delimiter, charset, line_end):
     DELIMITER,
 )
 def test_the_delimiter_of_a_written_file_is_detected(rows, delimiter):
-    assert round_trip(rows, "csv", {"delimiter": delimiter}, read_with={"quote": '"'}) == rows
+    literal = {"quote": '"', "footer_rows": 0}
+    assert round_trip(rows, "csv", {"delimiter": delimiter}, read_with=literal) == rows
 
 
 @given(

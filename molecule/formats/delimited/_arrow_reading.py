@@ -83,13 +83,14 @@ def shapes(column: Column, digits: bytes) -> list[str]:
     return distinct
 
 
-def summary(column: Column, wanted: Collection[str] | None) -> tuple[bytes, bool, bool]:
-    """Return the characters of a column, and whether it has a wanted string, and an empty one."""
-    array, content = column.array, characters(column.array)
-    if wanted is None:
-        return content, False, False
-    has_wanted = bool(pc.is_in(array, pa.array(wanted, array.type)).true_count)
-    return content, has_wanted, pc.min(pc.binary_length(array)).as_py() == 0
+def summary(column: Column) -> tuple[bytes, bool]:
+    """Return the characters of a column, and whether it has an empty string."""
+    return characters(column.array), pc.min(pc.binary_length(column.array)).as_py() == 0
+
+
+def has_any(column: Column, wanted: Collection[str]) -> bool:
+    """Return whether a column has one of these strings."""
+    return bool(pc.is_in(column.array, pa.array(wanted, column.array.type)).true_count)
 
 
 def sums(column: Column, *, only_point: bool = False) -> tuple[float, float] | None:

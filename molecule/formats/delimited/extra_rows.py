@@ -7,7 +7,8 @@ Invariant: a verdict depends only on the file, and not on where reading has star
 """
 
 import re
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Sequence
+from functools import cached_property
 from typing import Final
 
 from molecule.data.rows.columns import Column
@@ -254,16 +255,20 @@ class ExtraRows:
         for at, column in enumerate(columns):
             if not (is_leading or at in self._labels or at in self._amounts):
                 continue
-            content, has_start, has_gap = _summary(column, self._starts if is_leading else None)
-            if has_start:
+            content, has_gap = _summary(column)
+            # Most first columns hold only numbers, which spares all searches for words.
+            has_text = not is_leading or bool(content.translate(None, _NUMBER_BYTES))
+            if is_leading and (has_text or self._has_numeric_start) and self._has_start(column):
                 return True
             suspects: list[Callable[[str], object]] = []
-            if self._finds_totals and content.translate(None, _NUMBER_BYTES):
-                if any(map(content.lower().__contains__, LABEL_WORDS)):
+            if self._finds_totals and has_text:
+                has_labels = is_leading or at in self._labels
+                if has_labels and any(map(content.lower().__contains__, LABEL_WORDS)):
                     suspects.append(LABEL.fullmatch)
-                if at in self._amounts and any(map(is_word, shapes(column, DATE_SHAPE))):
+                if at in self._amounts and _has_word(column, content):
                     suspects.append(is_word)
-            if self._finds_totals and is_leading and any(map(content.__contains__, _RULE_BYTES)):
+            rules = (one for one in _RULE_BYTES if one[0] in content)
+            if self._finds_totals and is_leading and any(map(content.__contains__, rules)):
                 suspects.append(lambda text: text.startswith(RULE_STARTS))
             for is_suspect in suspects:
                 texts = set(filter(is_suspect, set(column.values)))
@@ -274,6 +279,19 @@ class ExtraRows:
                         return True
             is_leading = is_leading and has_gap
         return False
+
+    @cached_property
+    def _has_numeric_start(self) -> bool:
+        return not all(
+            start.encode(errors="replace").translate(None, _NUMBER_BYTES) for start in self._starts
+        )
+
+    def _has_start(self, column: Column) -> bool:
+        if column.is_arrow:
+            from molecule.formats.delimited import _arrow_reading
+
+            return _arrow_reading.has_any(column, self._starts)
+        return not self._starts.isdisjoint(column.values)
 
     def _is_doubtful(self, line: int, fields: Sequence[str]) -> bool:
         return (
@@ -436,16 +454,18 @@ class ExtraRows:
         return words > 1 or (words == 1 and lacks_key)
 
 
-def _summary(column: Column, wanted: Collection[str] | None) -> tuple[bytes, bool, bool]:
-    """Return a column's characters, and whether it has a `wanted` string, and an empty one."""
+def _summary(column: Column) -> tuple[bytes, bool]:
+    """Return the characters of a column, and whether it has an empty string."""
     if column.is_arrow:
         from molecule.formats.delimited import _arrow_reading
 
-        return _arrow_reading.summary(column, wanted)
-    content = "".join(column.values).encode(errors="replace")
-    if wanted is None:
-        return content, False, False
-    return content, not set(wanted).isdisjoint(column.values), "" in column.values
+        return _arrow_reading.summary(column)
+    return "".join(column.values).encode(errors="replace"), "" in column.values
+
+
+def _has_word(column: Column, content: bytes) -> bool:
+    has_text = bool(content.translate(None, _NUMBER_BYTES))
+    return has_text and any(map(is_word, shapes(column, DATE_SHAPE)))
 
 
 def _footer_verdict(kind: str, footer_rows: int) -> str:

@@ -94,12 +94,12 @@ CELL = st.text(alphabet=st.sampled_from("ab,\"\n \r;'|"), max_size=6)
 
 
 @given(
-    st.lists(st.fixed_dictionaries({"a": CELL, "b": CELL}), max_size=5),
+    st.lists(st.fixed_dictionaries({"x": CELL, "y": CELL}), max_size=5),
     st.sampled_from([",", ";", "|", "'"]),
     st.booleans(),
 )
 def test_written_rows_are_read_back(
     rows: list[dict[str, str]], delimiter: str, has_header: bool
 ) -> None:
-    layout = {"delimiter": delimiter, "header": has_header, "columns": ["a", "b"], "quote": '"'}
+    layout = {"delimiter": delimiter, "header": has_header, "columns": ["x", "y"], "quote": '"'}
     assert read_rows(written(rows, layout), layout) == rows
