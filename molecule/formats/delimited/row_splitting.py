@@ -184,7 +184,7 @@ class RowReader:
             sum(n * 2 > len(rows) for n in counts),
             sum(0 < n * 2 <= len(rows) for n in counts),
         )
-        is_full = delimiters > 1 and all(row[0].strip() for row in rows)
+        is_full = delimiters > 1 and all(text.strip() for row in rows for text in row)
         return alike >= mixed and (alike > 0 or is_full)
 
     def _decode(self, content: bytes) -> str:
