@@ -6,6 +6,7 @@ from dataclasses import dataclass, replace
 from enum import Enum, auto
 from typing import Any, Final
 
+from molecule.component.mappings import hidden_reads
 from molecule.component.mappings.field_plans import (
     ITEM,
     FieldPlan,
@@ -93,7 +94,8 @@ class PartialInput:
         keys = {path: self._keys(path) for path in item_paths(source)}
         searched = () if plan.inside else searches(source)
         is_complete = not any(_Key.ABSENT in one for one in keys.values())
-        if is_complete and value is not NOTHING and not searched:
+        probe = "" if plan.inside else hidden_reads.probe(source)
+        if is_complete and value is not NOTHING and not searched and not probe:
             return value
         term = source_tree.parse(source)
         parts = list(self._parts_used(source, term))
@@ -105,11 +107,16 @@ class PartialInput:
         sent = {key for path, one in keys.items() if path[0] not in _SETTINGS for key in one}
         sent.discard(_Key.ABSENT)
         if not absent:
-            if value is NOTHING and _may_hide_keys(term, sent):
+            if value is NOTHING:
+                is_unknown = _may_hide_keys(term, sent)
+            else:
+                is_cleared = _Key.CLEARED in sent and _Key.OBJECT not in sent
+                is_unknown = bool(probe) and not is_cleared and self._lacks_hidden_key(probe)
+            if is_unknown:
                 raise data_error(
-                    f"{name}: the expression has no value, and does not show whether its key was "
+                    f"{name}: the expression finds no value, and does not show whether its key was "
                     "sent; read the key with a path such as `contact.email`, write `$exists(X) ? "
-                    "X` to leave the field alone, or end the expression with `?? null` to clear it",
+                    "X` to leave the field alone, or put `?? null` after the read to clear it",
                     field=name,
                 )
             return None if value is NOTHING else value
@@ -128,6 +135,19 @@ class PartialInput:
             f"with `$exists({key}) ?` to leave the field alone",
             field=name,
         )
+
+    def _lacks_hidden_key(self, probe: str) -> bool:
+        """Return whether a default or `&` has made a value from a key that was not sent."""
+        parts = {"root": self.document, "item": self.item}
+        given = self.document.with_value(
+            {name: one.value for name, one in parts.items()},
+            {name: one.declared for name, one in parts.items()},
+        )
+        try:
+            self.compiled(probe).value(given, self.names)
+        except (StepError, ExpressionError) as error:
+            return error.message.startswith(hidden_reads.ABSENT)
+        return False
 
     def _require_item(self, name: str, search: str, listed: str, value: Any) -> None:
         """Fail if a search finds nothing, because its list may be whole or have only changes."""
