@@ -6,6 +6,7 @@ from dataclasses import dataclass, field, replace
 from typing import Final
 
 from molecule.definition.syntax.safe_yaml import YamlNode, as_node
+from molecule.expression.engine import BUILT_IN
 from molecule.expression.source_tree import Form, Term, parse
 
 type Value = str | int | bool
@@ -237,7 +238,7 @@ def _may_rebuild_text(step: YamlNode) -> bool:
 
     Matching by value gave such a string the input's type. Other results have their own type today.
     """
-    to = step.items.get("to") if text(step, "type") == "map" else None
+    to = step.items.get("to") if text(step, "type") in ("map", "aggregate") else None
     declared = step.items["types"].items if "types" in step.items else {}
     fields = (to.items or {"": to}) if to else {}
     nodes = [node for name, node in fields.items() if name not in declared]
@@ -250,7 +251,9 @@ def _may_be_typed_text(term: Term) -> bool:
         return False
     if term.form is Form.OPERATOR and term.text == "&":
         return all(map(_fits_typed_text, term.operands))
-    is_text = term.form is Form.CALL and _TEXT_FUNCTIONS.fullmatch(term.text) is not None
+    is_text = term.form is Form.CALL and (
+        term.text[1:] not in BUILT_IN or _TEXT_FUNCTIONS.fullmatch(term.text) is not None
+    )
     is_unknown = term.form is Form.OPAQUE and not term.text
     is_test = term.form is Form.OPERATOR and term.text in ("=", "!=", "<", "<=", ">", ">=", "in")
     return is_text or is_unknown or (not is_test and any(map(_may_be_typed_text, term.operands)))
@@ -333,8 +336,8 @@ _MAKING_BYTES: Final = (
     "pgp.",
 )
 _TEXT_FUNCTIONS: Final = re.compile(
-    r"\$(string|substring\w*|split|join|trim|pad|replace|match|lowercase|uppercase|formatNumber"
-    r"|parse|eval|base64decode|decodeUrl\w*)"
+    r"\$(string|substring\w*|split|join|trim|pad|replace|match|lowercase|uppercase|format\w*"
+    r"|fromMillis|parse|base64decode|decodeUrl\w*)"
 )
 _NOT_TEXT_FUNCTIONS: Final = ("$number", "$length", "$count", "$exists", "$contains", "$boolean")
 _USING_TYPES: Final = (

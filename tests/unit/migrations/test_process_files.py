@@ -216,6 +216,8 @@ def test_an_error_that_is_no_longer_tolerated_is_named(steps, caution):
         ("""to: {total: '$split(amount & "|x", "|")[0]'}""", True),
         ("""to: {day: 'year & "-" & month & "-" & day'}""", True),
         ("""to: '{"total": $trim(amount)}'""", True),
+        ("""to: '{"total": $format_decimal(amount, "0.00")}'""", True),
+        ("to: {total: $own_function(amount)}", True),
         ("to: {total: $trim(amount)}, types: {total: decimal}", False),
         ("to: {total: $number($trim(amount))}", False),
         ("""to: {name: 'first & " " & last'}""", False),
