@@ -104,7 +104,9 @@ def _case(
         if has_failed
         else {"state": "COMPLETED"},
     }
-    plain: dict[str, Any] = lossless_json.loads_stored(lossless_json.dumps(readable(case)))
+    plain: dict[str, Any] = lossless_json.loads_stored(
+        lossless_json.dumps(sample_types.encoded(case))
+    )
     return plain
 
 

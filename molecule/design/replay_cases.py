@@ -11,7 +11,7 @@ from molecule.model.document import Stored, count_documents
 from molecule.model.errors import InvalidInput
 from molecule.model.replay_skips import EXPLANATIONS, NotReplayable
 from molecule.model.runtime.execution_states import ExecutionState
-from molecule.rehearsal.mock_targets import readable, returns_one_list
+from molecule.rehearsal.mock_targets import returns_one_list
 from molecule.rehearsal.replay import pages
 from molecule.rehearsal.replay.execution import Replayed
 from molecule.rehearsal.replay.outcomes import BothRuns
@@ -69,14 +69,18 @@ def _answers(both: BothRuns, run: Replayed) -> dict[str, Any]:
         if step.outputs_http_response:
             (value,) = reply.values
             is_whole = step.config.text("response") != "body" and isinstance(value, dict)
+            response = value if is_whole else {"status": 200, "body": value}
             answers.setdefault(step.path, []).append(
-                value if is_whole else {"status": 200, "body": value}
+                {
+                    "body_base64" if name == "body" and type(part) is bytes else name: part
+                    for name, part in response.items()
+                }
             )
         elif step.spec.reads_outside and not step.is_over_http:
             rows = reply.values[0] if returns_one_list(step) else reply.values
             answers.setdefault(step.path, []).append(rows)
             records.setdefault(step.path, []).extend((row, reply.types) for row in rows)
-    answers = readable(both.redact(answers))
+    answers = sample_types.encoded(both.redact(answers))
     if len(repr(answers)) > _INPUT_BYTES_MAX:
         return {}
     types = {path: own for path, rows in records.items() if (own := sample_types.shared_by(rows))}

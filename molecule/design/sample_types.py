@@ -1,6 +1,7 @@
-"""Find the types that a test case must state, because its JSON values do not show them."""
+"""Write values for a test case, with the types that their JSON does not show."""
 
-from collections.abc import Iterable
+import base64
+from collections.abc import Iterable, Mapping
 from typing import Any
 
 from molecule.model.types.field_types import (
@@ -9,7 +10,7 @@ from molecule.model.types.field_types import (
     shared_fields,
     value_type,
 )
-from molecule.model.types.typed_values import untagged
+from molecule.model.types.typed_values import plain, untagged
 
 TypedRecord = tuple[Any, FieldTypes]
 
@@ -21,23 +22,14 @@ def shared_by(records: Iterable[TypedRecord]) -> dict[str, str]:
         value, declared = untagged(record, value_type(record, fields))
         values.append(value)
         types.append(document_types(declared))
-    # A sample holds bytes as text, which a binary type would make a step decode as Base64.
-    with_bytes = {name for value in values for name in _fields_with_bytes(value)}
-    if any(type(value) is bytes for value in values):
-        return {}
     shared = shared_fields(types, values)
-    return {name: shared[name] for name in shared if shared[name] and name not in with_bytes}
+    return {name: declared for name, declared in shared.items() if declared}
 
 
-def _fields_with_bytes(value: Any) -> set[str]:
-    if isinstance(value, list):
-        return {name for item in value for name in _fields_with_bytes(item)}
-    if isinstance(value, dict):
-        return {name for name, cell in value.items() if _has_bytes(cell)}
-    return set()
-
-
-def _has_bytes(value: Any) -> bool:
-    if isinstance(value, dict | list):
-        return any(map(_has_bytes, value.values() if isinstance(value, dict) else value))
-    return type(value) is bytes
+def encoded(value: Any) -> Any:
+    """Return a value as JSON holds it, with its bytes in base64 and without tags."""
+    if isinstance(value, bytes):
+        return base64.b64encode(value).decode()
+    if isinstance(value, Mapping):
+        return {str(name): encoded(item) for name, item in value.items()}
+    return list(map(encoded, value)) if isinstance(value, list | tuple) else plain(value)

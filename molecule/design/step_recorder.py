@@ -4,11 +4,13 @@ from collections.abc import Iterable
 from typing import Any, Final
 
 from molecule.definition.process.model import StepNode
+from molecule.design import sample_types
 from molecule.design.bounded_samples import Budget, Sample
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.state.execution_variables import ExecutionVariables
 from molecule.model.document import Document
 from molecule.model.types.typed_objects import types_of
+from molecule.model.types.typed_values import may_hold_types
 from molecule.rehearsal.mock_targets import readable
 
 _DOCUMENTS_MAX: Final = 10
@@ -86,9 +88,18 @@ def _add(
     is_shown = values and Budget(_VARIABLE_BYTES_MAX).take(values)
     shared = {"variables": values} if is_shown else {}
     for document in documents:
-        parts = {"value": document.value, "properties": document.properties, **shared}
-        own = {"value": document.types, "properties": types_of(document.properties)}
-        own["variables"] = types_of(shared.get("variables") or {})
-        if types := {part: dict(fields) for part, fields in own.items() if fields}:
-            parts["types"] = types
-        sample.add(readable(parts) if sample.is_open else None)
+        sample.add(_parts(document, shared) if sample.is_open else None)
+
+
+def _parts(document: Document, shared: dict[str, Any]) -> Any:
+    value, own = document.value, document.types
+    if type(value) is bytes:
+        value = readable(value)  # A file's content is shown for reading.
+    elif may_hold_types(value):
+        own = sample_types.shared_by([(value, own)])
+    parts = {"value": value, "properties": document.properties, **shared}
+    every = {"value": own, "properties": types_of(document.properties)}
+    every["variables"] = types_of(shared.get("variables") or {})
+    if types := {part: dict(fields) for part, fields in every.items() if fields}:
+        parts["types"] = types
+    return sample_types.encoded(parts)

@@ -20,7 +20,7 @@ from molecule.definition.syntax.value_reader import ValueReader
 from molecule.model import instants
 from molecule.model.codec import lossless_json, type_tags
 from molecule.model.effect import Effect, ErrorClass
-from molecule.model.errors import Finding
+from molecule.model.errors import Finding, StepError
 from molecule.model.naming import queue_names
 from molecule.model.naming.ids import ProcessName
 from molecule.model.runtime.execution_states import ExecutionState
@@ -28,6 +28,7 @@ from molecule.model.types.field_types import FieldTypes, nest
 from molecule.model.types.typed_values import tagged
 from molecule.rehearsal import mock_approvers
 from molecule.rehearsal.field_comparison import Comparison
+from molecule.rehearsal.mock_targets import with_whole_bytes
 
 FOLDER: Final = "tests/"
 NOW_MS: Final = 1_767_225_600_000
@@ -237,12 +238,13 @@ class _CaseParser:
         self, node: YamlNode, steps: Mapping[str, StepNode], name: str, expect: Mapping[str, Any]
     ) -> Case:
         """Build a test case from a mapping node."""
+        documents, input_types = self._input(node)
         return Case(
             self.definition.name,
             name,
             self.file,
             node.line,
-            self._documents(node),
+            documents,
             self._trigger(node),
             self._at_ms(node),
             expect,
@@ -253,9 +255,17 @@ class _CaseParser:
             self._signals(node),
             self._answers(node, steps),
             self._crash(node, steps),
-            self._types(node.items.get("input_types"), f"{self.where}.input_types"),
+            input_types,
             self._answer_types(node, steps),
         )
+
+    def _input(self, node: YamlNode) -> tuple[tuple[Any, ...], FieldTypes]:
+        types = self._types(node.items.get("input_types"), f"{self.where}.input_types")
+        try:
+            return with_whole_bytes(self._documents(node), types)
+        except StepError:
+            self.reader.report(node, f"{self.where}.input", "has a binary type, but is not base64")
+            return (), {}
 
     def _trigger(self, node: YamlNode) -> Any:
         types = self._types(node.items.get("trigger_types"), f"{self.where}.trigger_types")

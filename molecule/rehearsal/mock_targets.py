@@ -16,6 +16,7 @@ from typing import Any, Final
 import orjson
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey, Ed25519PublicKey
 
+from molecule.component.batches.binary_fields import with_bytes
 from molecule.component.contract import CallContext, Reply, Request
 from molecule.component.conversions import stored_rows
 from molecule.data.lists.document_lists import lineage
@@ -28,7 +29,7 @@ from molecule.model.codec import lossless_json
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import DocumentId, EffectKey
-from molecule.model.types.field_types import NO_TYPES, FieldTypes
+from molecule.model.types.field_types import NO_TYPES, FieldTypes, is_binary, value_type
 from molecule.model.types.typed_values import plain
 from molecule.worker.steps import block_steps, component_calls
 
@@ -142,7 +143,8 @@ class MockTargets:
         try:
             _raise_error(answer)
             types = self.answer_types.get(item.step.path, NO_TYPES)
-            return Reply(_values(item.step, answer), item.request.target, types=types)
+            values, types = with_whole_bytes(_values(item.step, answer), types)
+            return Reply(values, item.request.target, types=types)
         except StepError as error:
             return failures.from_error(error).at(item.step.path)
 
@@ -397,6 +399,16 @@ def readable(value: Any) -> Any:
     if isinstance(value, list | tuple):
         return [readable(item) for item in value]
     return plain(value)
+
+
+def with_whole_bytes(
+    values: tuple[Any, ...], types: FieldTypes
+) -> tuple[tuple[Any, ...], FieldTypes]:
+    """Decode the values that are binary as a whole, such as files. Raises `StepError`."""
+    declared = value_type("", types)
+    if not is_binary(declared):
+        return values, types
+    return tuple(with_bytes(one, declared) for one in values), NO_TYPES
 
 
 def _raise_error(answer: Any) -> None:

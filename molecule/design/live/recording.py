@@ -305,10 +305,7 @@ class Recording:
         types = builder.value_types if builder and builder.values else repeat(reply.types)
         self._rows += ((row, own or reply.types) for row, own in zip(rows, types, strict=False))
         self.types = self.connections.redact(sample_types.shared_by(self._rows))
-        redacted = self.connections.redact(rows)
-        values: list[Any] = readable(redacted)
-        if values != redacted:
-            self.notes["Binary values are pinned as text."] = None
+        values: list[Any] = sample_types.encoded(self.connections.redact(rows))
         return values
 
 

@@ -13,7 +13,6 @@ from molecule.design.live.recording import BYTES_MAX
 from molecule.design.task_input import TaskInput
 from molecule.model.errors import InvalidInput
 from molecule.model.types.field_types import NO_TYPES
-from molecule.rehearsal.mock_targets import readable
 from molecule.triggers.sampling import SampledTrigger
 
 _DOCUMENTS_MAX: Final = 20
@@ -41,7 +40,7 @@ async def read(task: TaskInput, connections: DraftConnections) -> dict[str, Any]
         return view | {"error": draft_runs.failure_view(connections.failure(error))}
     sample = Sample(Budget(BYTES_MAX), _DOCUMENTS_MAX)
     for document in found.documents:
-        sample.add(readable(connections.redact(document.value)))
+        sample.add(sample_types.encoded(connections.redact(document.value)))
     if not sample.values:
         message = f"the first record of {found.source} exceeds {BYTES_MAX // 1024} KiB"
         return view | {"error": {"code": "sample_too_large", "message": message, "step": ""}}
@@ -53,7 +52,7 @@ async def read(task: TaskInput, connections: DraftConnections) -> dict[str, Any]
     return view | {
         "documents": sample.values,
         "input_types": connections.redact(types),
-        "trigger": readable(facts),
+        "trigger": sample_types.encoded(facts),
         "trigger_types": sample_types.shared_by([(facts, NO_TYPES)]),
         "source": found.source,
         "notes": connections.redact(list(found.problems)),

@@ -1,5 +1,7 @@
 """A sample from a live step keeps its types in draft runs, previews and test cases."""
 
+import base64
+import hashlib
 import json
 import sqlite3
 from contextlib import asynccontextmanager, closing
@@ -149,6 +151,7 @@ async def test_stated_timestamps_compare_as_instants(api):
     [
         ({"input_types": {"rate": 2}}, "must map each field to its type"),
         ({"input_types": {"row": "{rate"}}, "must map each field to its type"),
+        ({"input": ["?"], "input_types": {"[]": "bytea"}}, "is not base64"),
         ({"answer_types": {"gone": {}}}, "has no step gone"),
         ({"answer_types": {"bill": {}}}, "are not rows"),
     ],
@@ -159,7 +162,52 @@ async def test_types_that_cannot_apply_are_refused(api, fields, message):
     assert message in finding["message"]
 
 
-def test_tags_count_and_bytes_that_become_text_have_no_type():
-    row = {"rate": tagged("1.50", "numeric"), "photo": b"abc", "day": "2026-03-01"}
+PHOTO = b"\xff\x00photo"
+HASH = "{id: hash, type: data.hash%s}"
 
-    assert sample_types.shared_by([(row, {"day": "date"})]) == {"rate": "numeric", "day": "date"}
+
+async def test_pinned_bytes_reach_a_later_step_and_its_preview(api, tmp_path):
+    read = "{id: it, type: sql.query, connection: here, statement: SELECT photo FROM photos}"
+    with closing(sqlite3.connect(tmp_path / "db")) as database, database:
+        database.execute("CREATE TABLE photos AS SELECT ? AS photo", (PHOTO,))
+    files = local("sql", f"{{url: 'sqlite:///{tmp_path}/db'}}")
+    body = draft(files, read, HASH % ", from: photo, output: {into: sum}")
+    ran = await run_step(api, body)
+    assert ran["state"] == "DONE", ran
+
+    outcome = await api(
+        "POST draft-runs", body | {at: ran[at] for at in ("answers", "answer_types")}
+    )
+
+    assert hashlib.sha256(PHOTO).hexdigest() in json.dumps(outcome)
+    shown = outcome["steps"]["hash"]["input"]["documents"][0]
+    assert shown["value"] == {"photo": base64.b64encode(PHOTO).decode()}
+    assert shown["types"]["value"] == {"photo": "bytea"}
+
+
+@pytest.mark.parametrize("is_watched", [False, True])
+async def test_a_sampled_binary_file_is_written_unchanged(api, tmp_path, is_watched):
+    (tmp_path / "a.jpg").write_bytes(PHOTO)
+    files = local("file", f"{{root: '{tmp_path}'}}")
+    write = "{id: it, type: file.write, connection: here, path: b.png, format: bytes}"
+    if is_watched:
+        after = "after: {completed: {move: done/}, failed: {move: failed/}}"
+        watch = f"{{type: file.watch, connection: here, pattern: '*.jpg', format: bytes, {after}}}"
+        body = draft(files, write, trigger=watch)
+        del body["documents"]
+        sample = await api("POST draft-runs/trigger", body, model=TriggerSample)
+        body |= {name: sample[name] for name in ("documents", "input_types")}
+    else:
+        read = "{id: read, type: file.read, connection: here, path: a.jpg, format: bytes}"
+        body = draft(files, read, write)
+
+    preview = await run_step(api, body)
+
+    assert base64.b64decode(preview["request"]["content"]) == PHOTO
+
+
+def test_tags_and_bytes_count_as_types():
+    row = {"rate": tagged("1.50", "numeric"), "photo": b"abc", "day": "2026-03-01"}
+    types = {"rate": "numeric", "photo": "bytea", "day": "date"}
+
+    assert sample_types.shared_by([(row, {"day": "date"})]) == types
