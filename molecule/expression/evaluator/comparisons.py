@@ -34,19 +34,35 @@ _DATE_LENGTH: Final = len("2026-01-31")
 _INTERVAL_STARTS: Final = frozenset(f"P{second}" for second in "T-0123456789")
 _ORDERED: Final = frozenset({TEXT, *NUMERIC, EMPTY})
 _LOCAL_DATE: Final = re.compile(r"[0-3]?[0-9]([./-])[0-3]?[0-9]\1(?:19|20)[0-9]{2}(?: |$)")
+_ZERO: Final = re.compile(r"\s*+[-+]?(?:0|0*+\.0++|0\.)\s*+", re.ASCII)
+"""Leading zeros without a fraction, as in `000`, are a code."""
 _BOOLEANS: Final = {"true": True, "false": False}
 _LONG_TEXT: Final = 4096
 """Comparing longer strings takes enough time to count it."""
 
 
 def truth(value: Any) -> bool:
-    """Return whether a value counts as true. Zero, empty values and functions do not."""
+    """Return whether a condition holds. Text that spells zero is an error."""
+    if KINDS[type(value)] is not TEXT:
+        return has_content(value)
+    if _ZERO.fullmatch(value):
+        # Only the author knows whether the test is for zero or for a blank.
+        message = (
+            f"the text {preview(value)} is used as a condition; write `FIELD != 0` to test a "
+            "number, or `$length(FIELD) > 0` to test for a blank"
+        )
+        raise ExpressionError(message, code="condition")
+    return bool(value)
+
+
+def has_content(value: Any) -> bool:
+    """Return False for the number zero, false, an empty value or string, and a function."""
     kind = KINDS[type(value)]
     if kind is DIGITS:
         return to_number(value) != 0
     if kind is LIST:
         current().work(len(value))
-        return any(map(truth, value))
+        return any(map(has_content, value))
     return kind is not FUNCTION and bool(value)
 
 

@@ -27,7 +27,8 @@ from molecule.model.types.exact_number import SAFE_INTEGER_MAX, exact_fraction, 
 CONDITIONALS: Final = ("?", "??", "?:")
 _CONSTANTS: Final = {"true": True, "false": False, "null": None}
 _TESTS: Final = ("=", "!=", "in", "and", "or", *comparisons.ORDERINGS)
-_OWN_TRUTH: Final = frozenset({str, int, float, bool, NoneType, Nothing})
+_OWN_TRUTH: Final = frozenset({int, float, bool, NoneType, Nothing})
+_OWN_CONTENT: Final = _OWN_TRUTH | {str}
 _JSON_NUMBERS: Final = frozenset({int, float})
 _PARTS_PER_CHECK: Final = 8
 _FACTORS_MAX: Final = 20
@@ -128,17 +129,32 @@ def is_short(term: Term) -> bool:
     return sum(is_operator(one, "*", "/") for one in walk(term)) <= _FACTORS_MAX
 
 
-def truth(writer: CodeWriter, term: Term) -> str:
+def truth(writer: CodeWriter, term: Term, *, is_guard: bool = False) -> str:
     """Return code whose truth in Python is that of the term's value."""
     code = writer.value(term)
-    return code if is_operator(without_parentheses(term), *_TESTS) else _truth_of(writer, code)[0]
+    is_test = is_operator(without_parentheses(term), *_TESTS)
+    return code if is_test else _truth_of(writer, code, is_guard=is_guard)[0]
 
 
-def _truth_of(writer: CodeWriter, code: str) -> tuple[str, str]:
+def _is_guard(conditional: Term) -> bool:
+    """Return whether a test only guards its own value, as in `a ? a : b` and `a ? f(a)`."""
+    test, then, *otherwise = map(without_parentheses, conditional.operands)
+    has_alternative = any((one.form, one.text) != (Form.CONSTANT, "null") for one in otherwise)
+    return any(_is_same(test, one) for one in ([then] if has_alternative else walk(then)))
+
+
+def _is_same(one: Term, other: Term) -> bool:
+    is_alike = one[:2] == other[:2] and len(one.operands) == len(other.operands)
+    return is_alike and all(map(_is_same, one.operands, other.operands))
+
+
+def _truth_of(writer: CodeWriter, code: str, *, is_guard: bool) -> tuple[str, str]:
     module = writer.module
     first, name = module.saved(code)
-    general = module.call(writer.replaced.get("truth", comparisons.truth), name)
-    return f"({name} if type({first}) in {module.constant(_OWN_TRUTH)} else {general})", name
+    test = comparisons.has_content if is_guard else comparisons.truth
+    general = module.call(writer.replaced.get("truth", test), name)
+    classes = module.constant(_OWN_CONTENT if is_guard else _OWN_TRUTH)
+    return f"({name} if type({first}) in {classes} else {general})", name
 
 
 def _is_empty(writer: CodeWriter, code: str) -> str:
@@ -159,13 +175,13 @@ def _conditional(writer: CodeWriter, term: Term, *, copied: bool, is_tail: bool)
         if not is_operator(term, *CONDITIONALS):
             return admitted(writer.value(term, copied=copied, is_tail=is_tail), term)
         if term.text == "?":
-            test = truth(writer, term.operands[0])
+            test = truth(writer, term.operands[0], is_guard=_is_guard(term))
             then, *otherwise = writer.operands(term._replace(operands=term.operands[1:]), choice)
             return f"({then} if {test} else {otherwise[0] if otherwise else 'NOTHING'})"
         left, right = term.operands
         code = writer.value(left, copied=copied)
         if term.text == "?:":
-            test, name = _truth_of(writer, code)
+            test, name = _truth_of(writer, code, is_guard=True)
         else:
             first, name = module.saved(code)
             test = f"not {_is_empty(writer, first)}"

@@ -49,7 +49,8 @@ RULES = {
         "$count([$$][open])": "0",
         "$count($filter([$], function($row) { $row.open }))": "0",
         "$sub(net, net) ? 1 : 2": "2",
-        "$boolean('0')": "true",
+        "[$boolean('000'), $boolean('0.01'), $boolean(['0'])]": "[true,true,true]",
+        "($a := '0.00'; [$a ?: 1, $a ? $a : 1, $a ? $a & '!'])": '["0.00","0.00","0.00!"]',
     },
     "text that meets a number is one": {
         "[code = 10, 10.0 = code, code != 10, code > 9, 9 < code]": "[true,true,false,true,true]",
@@ -179,6 +180,12 @@ def test_the_type_of_a_result(source: str, declared: str) -> None:
     [
         ("word * 2", 'must be a number, but got "ten"'),
         ("word > 9", "compares two numbers or two strings"),
+        ("'0.00' ? 'due' : 'paid'", "FIELD != 0"),
+        ("($a := '0'; $a ? 'left: ' & $a : 'none')", "FIELD != 0"),
+        ("$not('-0.0')", "FIELD != 0"),
+        ("true and ' 000.00'", "FIELD != 0"),
+        ("[{'a': '0'}][a]", "FIELD != 0"),
+        ("$filter(['0'], function($a) { $a })", "FIELD != 0"),
         ("qty / open", "division by zero"),
         ("$toMillis('2026-02-31')", "2026-02-31"),
         ("$toMillis('soon', '[Y]-[M]-[D]')", "does not fit"),
