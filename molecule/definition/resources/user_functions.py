@@ -12,7 +12,7 @@ from typing import Any, Final
 
 from molecule.component.registry import Registry
 from molecule.config import Limits
-from molecule.definition.syntax import keywords, unreadable_pictures
+from molecule.definition.syntax import keywords, misread_conversions
 from molecule.definition.syntax.findings import Findings
 from molecule.expression import source_tree
 from molecule.expression.custom_function import Function
@@ -66,7 +66,7 @@ def read_functions(
         if is_jsonata and not _report_compile_error(
             function.source, findings[name], extended_engine
         ):
-            unreadable_pictures.refuse(function.source, (1, 1), "", findings[name])
+            misread_conversions.refuse(function.source, (1, 1), "", findings[name])
     return functions, tuple(
         finding for file_findings in findings.values() for finding in file_findings.in_order()
     )

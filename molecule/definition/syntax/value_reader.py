@@ -18,9 +18,9 @@ from molecule.definition.syntax import (
     durations,
     expression_hints,
     literal_types,
+    misread_conversions,
     misread_numbers,
     removed_settings,
-    unreadable_pictures,
 )
 from molecule.definition.syntax.findings import Findings, did_you_mean
 from molecule.definition.syntax.safe_yaml import YamlNode
@@ -147,7 +147,7 @@ class ValueReader:
         except ExpressionError as error:
             self._report_expression_error(node, where, error)
             return None
-        unreadable_pictures.refuse(node.text, (node.line, node.column), where, self.findings)
+        misread_conversions.refuse(node.text, (node.line, node.column), where, self.findings)
         return expression
 
     def key(self, node: YamlNode, where: str, name: str) -> Expression | None:
@@ -424,7 +424,7 @@ class ValueReader:
         except ExpressionError:
             self._report_template_errors(node, where, name)
             return None
-        unreadable_pictures.refuse_in_template(template, node, where, self.findings)
+        misread_conversions.refuse_in_template(template, node, where, self.findings)
         return template
 
     def _report_template_errors(self, node: YamlNode, where: str, name: str) -> None:

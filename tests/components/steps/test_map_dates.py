@@ -1,4 +1,4 @@
-"""`$toMillis` reads a date rightly, or the deployment or the document fails."""
+"""A conversion reads a date or a number rightly, or the deployment or the document fails."""
 
 import json
 
@@ -50,6 +50,23 @@ def test_a_year_without_its_century_is_refused_unless_the_version_is_stored(text
     assert "first_year" in finding
     assert findings(text, function=function, is_stored=True) == []
     assert findings(text.replace("[Y01]", "[Y0001]"), function=SLASHES) == []
+
+
+@pytest.mark.parametrize(
+    ("replaced", "right", "wrong"),
+    [
+        (r'$replace($replace(n, /\.(\d{3})\b/, "$1"), ",", ".")', "1.234,5", "0.125"),
+        (r'$replace(n, /,(\d{3})\b/, "$1")', "1,234.5", "0,125"),
+    ],
+)
+async def test_a_number_that_only_loses_its_separators_is_refused(replaced, right, wrong):
+    text = steps(f"$number({replaced})")
+    (finding,) = findings(text)
+    assert findings(text, is_stored=True) == []
+
+    advised = steps(f"$number({finding[finding.index('$parse_decimal') : -1]})")
+    assert (await Load(advised, {}, {"n": right}).outcome()).values[0]["ms"] == 1234.5
+    assert "in the format" in str((await Load(advised, {}, {"n": wrong}).outcome()).error)
 
 
 def test_a_stored_version_that_accepts_the_removed_warning_opens():
