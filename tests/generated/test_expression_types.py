@@ -258,6 +258,8 @@ def test_rows_read_their_own_properties(source):
         '$k: $v = "" ? null : $v',
         '$k: $v = null ? "" : $v',
         '$k: $k = "note" ? $uppercase($trim($v)) : $v',
+        '$k: $k != "note" ? ($k = "x" ? $v : 1) : $v & "!"',
+        '$k: $k = "note" ? null : $v',
         "$uppercase($k): $v",
         '"last": $v',
         "$k: $v ? $v",

@@ -12,6 +12,7 @@ from molecule.expression import source_tree
 from molecule.expression.engine import Engine
 from molecule.expression.errors import ExpressionError
 from molecule.expression.evaluator.program import Program
+from molecule.expression.evaluator.values import PLAIN_SCALARS
 from molecule.expression.expression import NOTHING, Expression, Expressions, compile_one
 from molecule.expression.names import Names
 from molecule.expression.source_tree import Form, Term
@@ -26,6 +27,8 @@ class _EachField(NamedTuple):
 
     key: Expression
     value: Expression
+    is_copy: Expression
+    """True for a name whose value is only copied, whatever it is."""
 
 
 _PLANS: WeakKeyDictionary[Program, list[_Layer] | _EachField] = WeakKeyDictionary()
@@ -72,11 +75,41 @@ def _each_column(plan: _EachField, rows: Rows, names: Names) -> RowsOutcome | No
     columns = {}
     for name, column in rows.fields().items():
         cells = Rows(len(rows), {"v": column, "k": Column([name] * len(rows), Kind.TEXT)})
-        (key,) = plan.key.over(cells.slice(0, 1), {}, names).values
-        columns[key], errors = evaluate_column(plan.value, cells, names)
+        (key,) = plan.key.over(first := cells.slice(0, 1), {}, names).values
+        is_copy = plan.is_copy.over(first, {}, names).values == [True]
+        copy = _copied(plan.value, name, column, names) if is_copy else None
+        columns[key], errors = (
+            evaluate_column(plan.value, cells, names) if copy is None else (copy, {})
+        )
         if errors or type(key) is not str or NOTHING in columns[key].values:
             return None
     return RowsOutcome(rows.with_columns(columns))
+
+
+def _copied(value: Expression, name: str, column: Column, names: Names) -> Column | None:
+    """Return a copy of single values. Their classes decide their types, so one of each is run."""
+    classes = list(map(type, column.values))
+    samples = dict(zip(classes, column.values, strict=True))
+    if column.mixed is not None or not samples.keys() <= PLAIN_SCALARS:
+        return None
+    cells = Column(list(samples.values()), declared=column.declared)
+    rows = Rows(len(samples), {"v": cells, "k": Column([name] * len(samples), Kind.TEXT)})
+    results, errors = value.typed_over(rows, {}, names)
+    types = dict(zip(samples, results.value_types(), strict=True))
+    each = list(map(types.__getitem__, classes))
+    return None if errors else Column.of_typed(column.values, each, column.known_kind)
+
+
+def _copy_test(source: str, term: Term, variable: str) -> str:
+    """Return a condition without the variable, under which a term only copies that variable."""
+    term = source_tree.without_parentheses(term)
+    if not source_tree.is_operator(term, "?"):
+        return "true" if (term.form, term.text) == (Form.VARIABLE, variable) else "false"
+    test, *branches = term.operands
+    if any(one.text == variable for one in source_tree.walk(test)):
+        return "false"
+    chosen = " : ".join(_copy_test(source, one, variable) for one in branches)
+    return f"({source[test.position : test.end]} ? {chosen})"
 
 
 def _plan(expression: Expression) -> list[_Layer] | _EachField:
@@ -103,7 +136,9 @@ def _each_field(expression: Expression, function: Term) -> _EachField | None:
     with suppress(ExpressionError):  # The key may depend on the value, for example.
         alone = compile_one(f"({k.text} := 0; {key}; {v.text} := 0; {value})", engine)
         if alone.is_constant and not alone.program.names:
-            sources = (f"({k.text} := k; {key})", f"({k.text} := k; {v.text} := v; {value})")
+            is_copy = _copy_test(expression.source, body.operands[1], v.text)
+            parts = (key, f"{v.text} := v; {value}", is_copy)
+            sources = (f"({k.text} := k; {one})" for one in parts)
             return _EachField(*(compile_one(one, engine) for one in sources))
     return None
 

@@ -1,7 +1,7 @@
 """Read the parts of a document and of the variables that an expression uses."""
 
 import base64
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from functools import lru_cache
 from operator import itemgetter
@@ -42,6 +42,25 @@ class Input(NamedTuple):
     """Whether it may reach a result whose type is wanted. Otherwise only decimals need theirs."""
     is_narrowed: bool = False
     """Whether the input is the variable itself, of which only this one field is read."""
+
+
+class Converted:
+    """The values of a column, which get their type only when a part of them is read.
+
+    The garbage collector tracks values with a type, so a whole column of them would make it run.
+    """
+
+    def __init__(self, convert: Callable[[Any], Any], values: list[Any]) -> None:
+        self._convert, self._values = convert, values
+
+    def __iter__(self) -> Iterator[Any]:
+        return map(self._convert, self._values)
+
+    def __getitem__(self, span: slice) -> Iterable[Any]:
+        return map(self._convert, self._values[span])
+
+
+type Cells = list[Any] | Converted
 
 
 def of_document(value: Any, types: FieldTypes, wanted: Input) -> Any:
@@ -178,7 +197,7 @@ def _has_decimals(declared: str) -> bool:
 
 def column(
     rows: Columns, properties: Mapping[str, Any], names: Names, wanted: Input, count: int
-) -> list[Any]:
+) -> Cells:
     """Return an input for the first `count` rows. The caller must not change the list."""
     if wanted.root is DOCUMENT:
         return _document_column(rows, wanted)
@@ -207,7 +226,7 @@ def nested_arrow_columns(rows: Columns) -> dict[str, Column]:
     }
 
 
-def _document_column(rows: Columns, wanted: Input) -> list[Any]:
+def _document_column(rows: Columns, wanted: Input) -> Cells:
     fields = wanted.fields
     if rows.columns is None or not fields:
         column = rows.as_column()
@@ -233,7 +252,7 @@ def _field_of(column: Column, name: str) -> Column:
     return column.field(name, NOTHING)
 
 
-def _imported_column(column: Column, *, is_copied: bool) -> list[Any]:
+def _imported_column(column: Column, *, is_copied: bool) -> Cells:
     values, declared = column.values, column.declared
     is_needed = bool(declared) and (is_copied or _has_own_order(declared))
     if not is_needed and column.known_kind in (Kind.TEXT, Kind.INTEGER):
@@ -247,5 +266,5 @@ def _imported_column(column: Column, *, is_copied: bool) -> list[Any]:
         return values
     converters = {kind: _converter(kind, declared, is_copied) for kind in classes}
     if len(converters) == 1:
-        return list(map(converters.popitem()[1], values))
-    return [converters[type(value)](value) for value in values]
+        return Converted(converters.popitem()[1], values)
+    return Converted(lambda value: converters[type(value)](value), values)

@@ -189,7 +189,7 @@ class Program:
         count = len(rows) if has_own or not self.is_constant else min(len(rows), 1)
         with Run(self.limits, names) as run:
             try:
-                columns = [
+                columns: list[inputs.Cells] = [
                     computed[one.fields[0]]
                     if one.root is COMPUTED
                     else inputs.column(rows, properties, names, one, count)
@@ -216,7 +216,7 @@ class Program:
     def _over(
         self,
         code: Code,
-        columns: list[list[Any]],
+        columns: list[inputs.Cells],
         count: int,
         names: Names,
         keeps_types: bool,  # noqa: FBT001
