@@ -54,7 +54,7 @@ _STRING_METHODS: Final[dict[tuple[str, ...], tuple[str, Type]]] = {
     ("trim",): (r'$replace({0}, /^[\x00- ]+|[\x00- ]+$/, "")', "string"),
     ("length",): ("$java_length({0})", "integer"),
     ("size",): ("$java_length({0})", "integer"),
-    ("isEmpty",): ("$not({0})", "boolean"),
+    ("isEmpty",): ("$not($length({0}))", "boolean"),
     ("toInteger",): ("$java_integer($trim({0}))", "integer"),
     ("toLong",): ("$java_integer($trim({0}))", "integer"),
     ("concat", "string"): ("$join([{0}, {1}])", "string"),
@@ -132,7 +132,8 @@ def truth(term: Term) -> Term:
         return exists(term)
     if term.type == "boolean" and not term.is_optional:
         return term
-    return Term(f"$boolean({term.text})", "boolean", present_if_true=frozenset({term.text}))
+    tested = f"$length({term.text})" if term.type == "string" else term.text  # "0" is true.
+    return Term(f"$boolean({tested})", "boolean", present_if_true=frozenset({term.text}))
 
 
 def negation(term: Term) -> Term:

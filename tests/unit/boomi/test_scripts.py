@@ -71,6 +71,7 @@ JS, GROOVY, TEXT = "javascript", "groovy2", "character"
             "1-2-",
             ["12", "false"],
         ),
+        (JS, TEXT, "b = a.isEmpty(); c = a ? 'set' : 'blank'", "0", ["false", "set"]),
         (JS, "integer", "b = a + 1; c = a.intValue()", "007", ["8", "7"]),
         (JS, "integer", "b = a", "9007199254740993", ["9007199254740993"]),
         (JS, "float", "b = a === null; c = 0.1 + 0.2", "", ["true", "0.30000000000000004"]),
