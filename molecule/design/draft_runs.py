@@ -21,7 +21,7 @@ from molecule.model.errors import InvalidInput, StepError
 from molecule.rehearsal import case_files, expectation, suite
 from molecule.rehearsal.case_files import Case
 from molecule.rehearsal.input_inspection import InputInspection
-from molecule.rehearsal.mock_targets import MissingAnswer, readable
+from molecule.rehearsal.mock_targets import MissingAnswer, readable, with_whole_bytes
 from molecule.rehearsal.simulated_execution import EndlessExecution, RunResult
 from molecule.rehearsal.simulation_dependencies import LocalExecutor
 
@@ -73,7 +73,12 @@ def read(task: TaskInput, *, now_ms: int) -> DraftRun | list[Any]:
         named = (replace(each, where=each.where.removeprefix("dry_run.")) for each in findings)
         return linting.views(named)
     if arguments["documents"] is not None:
-        case = replace(case, documents=tuple(arguments["documents"]))
+        types = given.get("input_types", {})
+        try:
+            documents, _ = with_whole_bytes(tuple(arguments["documents"]), types)
+        except StepError:
+            raise InvalidInput("documents: a value has a binary type, but is not base64") from None
+        case = replace(case, documents=documents)
     environment = task.environment()
     environment = replace(environment, values={**environment.values, **(arguments["values"] or {})})
     if definition.options.missing_fields == "fail":

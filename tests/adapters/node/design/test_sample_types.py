@@ -189,7 +189,8 @@ async def test_pinned_bytes_reach_a_later_step_and_its_preview(api, tmp_path):
 async def test_a_sampled_binary_file_is_written_unchanged(api, tmp_path, is_watched):
     (tmp_path / "a.jpg").write_bytes(PHOTO)
     files = local("file", f"{{root: '{tmp_path}'}}")
-    write = "{id: it, type: file.write, connection: here, path: b.png, format: bytes}"
+    target = "path: b.png, format: bytes, on_same_path: overwrite"
+    write = f"{{id: it, type: file.write, connection: here, {target}}}"
     if is_watched:
         after = "after: {completed: {move: done/}, failed: {move: failed/}}"
         watch = f"{{type: file.watch, connection: here, pattern: '*.jpg', format: bytes, {after}}}"
