@@ -10,7 +10,7 @@ application:
   notes:
     - The profile signs in with OAuth2, because Zendesk no longer issues API tokens.
     - Tickets are listed through the incremental export, which only administrators may read. It allows 10 requests a minute, and leaves out tickets that changed in the last minute.
-    - Match tickets by `external_id` in a sync. With another field, the sync cannot see a ticket that someone else has created or changed in the last minute, and creates it again. The deployment of such a sync warns about that, and so does each run that creates a ticket.
+    - A sync that creates tickets must match them by `external_id`, or its deployment is refused. With another field, it cannot see a ticket that has changed in the last minute, and would create it again.
     - The step `tickets.find` may lack archived tickets. A sync also looks in the export, so it finds them.
     - A sync notices a deleted ticket when it next reads the whole list, which `scan_every` sets.
     - "A new ticket needs `comment: {body: TEXT}`, which becomes its `description`. A `comment` in an update is added to the ticket, so an update is not repeated after a lost response."

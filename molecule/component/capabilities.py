@@ -12,6 +12,7 @@ from molecule.component.purposes import Purpose, Store, TransactionRole
 from molecule.model.types.shapes import UNKNOWN, Shape
 
 if TYPE_CHECKING:
+    from molecule.component.contract import Request
     from molecule.component.data_flow import ReturnedColumns
     from molecule.component.doubts import FindDoubts
     from molecule.component.keys.mapped_keys import MappedKeys
@@ -262,6 +263,8 @@ class CoreCapabilities(Capabilities):
     """
     waits_for_end: bool = False
     """The operation waits for the executions that it starts."""
+    unverified_part: "Callable[[Request, object], str] | None" = None
+    """For a write of several requests: why a result of `verify` does not show its last, or ""."""
 
     # Effects on rows
     only_logs: bool = False

@@ -1,11 +1,12 @@
 """The operations, errors and deletions of single profiles, which the shared suite leaves out."""
 
 import copy
-from contextlib import AsyncExitStack
+from contextlib import AsyncExitStack, contextmanager
 from dataclasses import replace
 
 import pytest
 
+from molecule.definition.syntax.findings import Findings
 from tests.applications.added_profile import AddedProfile, peer_class
 from tests.applications.checks import RecordChecks
 from tests.applications.peers.slack import CHANNEL
@@ -317,23 +318,27 @@ async def test_a_sync_finds_a_zendesk_ticket_that_is_unexported_or_archived(
     assert tickets_of(peer) == [("a", "New")]
 
 
-@pytest.mark.parametrize(("key", "is_doubled"), [("external_id", False), ("subject", True)])
-async def test_a_run_warns_if_it_may_double_an_unexported_zendesk_ticket(
-    add, monkeypatch, tmp_path, key, is_doubled
+async def test_a_sync_that_could_double_an_unexported_zendesk_ticket_is_refused(
+    add, monkeypatch, tmp_path
 ):
     profile, peer = await add("zendesk")
     checks = RecordChecks(profile, "tickets")
-    checks.sample = replace(checks.sample, key=key, change={"external_id": "b", "subject": "B"})
+    checks.sample = replace(checks.sample, key="subject", change={"external_id": "b"})
     job, table = checks.new_sync(monkeypatch, tmp_path, is_two_way=False)
-    peer.is_patient = False
-    peer.insert("tickets", {"external_id": "a", "subject": "A"})
     table.insert({"external_id": "a", "subject": "A"})
-    table.insert({"external_id": "b", "subject": "B"})
+    with pytest.raises(AssertionError, match="could create that record again"):
+        await job.poll()
+    # A stored version opens, and holds its creates back.
+    monkeypatch.setattr(Findings, "admission", _ignoring_errors)
     await job.poll()
-    assert tickets_of(peer) == [("a", "A")] * (1 + is_doubled) + [("b", "B")]
-    assert ("may have doubled records at the target" in job.load.warnings) is is_doubled
-    await job.poll()
-    assert "may have doubled" not in job.load.warnings
+    assert ("could create that record again" in job.error, tickets_of(peer)) == (True, [])
+
+
+@contextmanager
+def _ignoring_errors(findings):
+    count = len(findings.errors)
+    yield
+    del findings.errors[count:]
 
 
 async def test_a_slack_error_fails_the_step(add):

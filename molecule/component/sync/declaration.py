@@ -4,7 +4,7 @@ import hashlib
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
-from typing import Any
+from typing import Any, Final
 
 from molecule.component.sync.children import ChildRule
 from molecule.component.sync.empty_values import UNDECLARED, NullReading, Spelling
@@ -17,6 +17,18 @@ from molecule.expression.names import Names
 from molecule.model.sync.links import SIDES, SOURCE, TARGET, Values, WriteKind
 from molecule.model.types.exact_number import unspelled
 from molecule.model.types.field_types import NO_TYPES
+
+PARTIAL_LIST: Final = (
+    (
+        "the list can lack a record, such as a recent one, and `find` cannot search by the match "
+        "fields, so the sync could create that record again"
+    ),
+    (
+        "match by a field that `find` accepts, or add `find: {partial: false}` to this side if "
+        "only the sync creates these records"
+    ),
+)
+"""The problem of `RecordDeclaration.may_double`, and its fix."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -161,6 +173,12 @@ class RecordDeclaration:
     sides: tuple[SideDeclaration, SideDeclaration]
     reads_environment: bool
     children: tuple[ChildDeclaration, ...] = ()
+
+    def may_double(self, side: int) -> bool:
+        """Return whether a create would rely on a list alone, although that list is partial."""
+        application = self.sides[side].application
+        is_blind = application is not None and application.finds_partly and not application.can_find
+        return is_blind and bool(self.rules.match) and self.rules.may_create(side)
 
     def bind(self, names: Names, new_seed: Callable[[], int] = int) -> RecordRules:
         """Return the complete rules. `new_seed` is called for each record that is created."""

@@ -116,6 +116,11 @@ def evaluate_verify(run: Run, frame: Effects, child: Sequence) -> tuple[EffectOu
         return EffectOutcome.UNKNOWN, error.message
     if is_done == is_not_done:
         return EffectOutcome.UNKNOWN, "verify could not determine whether the effect happened"
+    unverified_part = frame.node.capabilities.unverified_part
+    # A refused record is known to be sent, so `verify` only fetches its result.
+    request = frame.request if is_done and frame.refusal is None else None
+    if unverified_part and request and (reason := unverified_part(request, document.value)):
+        return EffectOutcome.UNKNOWN, reason
     return (EffectOutcome.HAPPENED if is_done else EffectOutcome.DID_NOT_HAPPEN), ""
 
 

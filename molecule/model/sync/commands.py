@@ -7,6 +7,8 @@ from typing import Any, Final
 FROM_API: Final = "sync_api"
 API_PROPERTIES: Final = {"trigger": {FROM_API: True}}
 """Marks the input of the API's sync operations. A caller controls only a document's value."""
+UNSYNCHRONIZED: Final = "unsynchronized"
+"""The error code of a run that leaves records behind, which later polls try again."""
 FORBIDDEN: Final = "forbidden"
 """The error code for an input that needs this mark, and lacks it."""
 SURVEY_KEY: Final = "survey"

@@ -5,7 +5,7 @@ from functools import partial
 from typing import Any, Final, cast
 
 from molecule.component.contract import CallContext
-from molecule.component.sync.declaration import RecordDeclaration, SyncDeclaration
+from molecule.component.sync.declaration import PARTIAL_LIST, RecordDeclaration, SyncDeclaration
 from molecule.component.sync.host import SyncHost
 from molecule.component.sync.readers import ValueSource
 from molecule.component.sync.sides import (
@@ -17,6 +17,7 @@ from molecule.component.sync.sides import (
     WriteResult,
     Written,
 )
+from molecule.expression.expression import data_error
 from molecule.model.effect import Blame, ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.sync.links import SIDE_NAMES, TARGET, RecordId, WriteKind
@@ -26,10 +27,6 @@ from molecule.steps.sync.field_guard import FieldGuard
 from molecule.steps.sync.pairing import Pairing, is_outage
 
 _TRANSIENT: Final = (ErrorClass.TRANSIENT_DEFINITE, ErrorClass.TRANSIENT_UNKNOWN)
-_PARTIAL_LIST: Final = (
-    "the list can lack a record, such as a recent one, and `find` cannot search by the match "
-    "fields, so the sync may create that record again; match by a field that `find` accepts"
-)
 
 
 def bind(declaration: SyncDeclaration, host: SyncHost) -> list[Pairing]:
@@ -59,9 +56,7 @@ def bind(declaration: SyncDeclaration, host: SyncHost) -> list[Pairing]:
 
 async def verify_side(side: SyncSide) -> list[str]:
     """Apply `FieldGuard.verify` to a side that `bind` has returned, and return all doubts."""
-    bound = cast("_BoundSide", side)
-    doubts = await bound.guard.verify()
-    return [*doubts, _PARTIAL_LIST] if bound.may_double else doubts
+    return await cast("_BoundSide", side).guard.verify()
 
 
 async def verify_fields(pairings: Sequence[Pairing]) -> None:
@@ -87,7 +82,6 @@ def warnings_of(pairings: Sequence[Pairing]) -> list[str]:
         for side in sides
         for one in (*side.leftovers, *side.unlisted.warnings, *sorted(side.guard.falses.warnings))
     ]
-    others += (side.create_warning for side in sides if side.create_warning)
     return unshown + others + findings
 
 
@@ -114,10 +108,7 @@ class _BoundSide:
         self.leftovers: list[str] = []
         self.unshown = UnshownFields(declared.unread)
         self.unlisted = UnlistedRecords(self._record, side)
-        is_matched = bool(record.rules.match) and record.rules.may_create(side)
-        self.may_double = is_matched and self._side.finds_partly and not self._side.can_find
-        """Whether a create relies on a list alone, although that list is declared partial."""
-        self.create_warning = ""
+        self._may_double = record.may_double(side)
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._side, name)
@@ -187,13 +178,9 @@ class _BoundSide:
 
     async def _write(self, writes: Sequence[SyncWrite]) -> Sequence[WriteResult]:
         if writes[0].kind is WriteKind.CREATE:
+            if self._may_double:  # Only a stored version gets here.
+                return [data_error("; ".join(PARTIAL_LIST)) for _ in writes]
             self.unlisted.note_create()
-            if self.may_double:
-                self.create_warning = (
-                    f"warning: this run may have doubled {self._record} at the "
-                    f"{SIDE_NAMES[self._index]}: {_PARTIAL_LIST}, and look for duplicates with "
-                    "`molecule sync compare`"
-                )
         if writes[0].kind in self._declared.steps:
             return [await self._write_with_steps(one) for one in writes]
         results = await self._side.write(writes)

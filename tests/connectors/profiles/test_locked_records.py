@@ -4,7 +4,7 @@ import pytest
 
 from molecule.component.sync.sides import PartlyWritten, SyncRecord, SyncWrite
 from molecule.model.sync.links import WriteKind
-from tests.connectors.profiles.desk import DESK, run
+from tests.connectors.profiles.desk import DESK, load, run, serving
 from tests.connectors.profiles.test_profile_sides import build, requests_of
 
 PROFILE = DESK.replace("    delete: true\n", "    delete: true\n    locked_by: {open: false}\n")
@@ -43,6 +43,23 @@ async def test_a_step_fails_without_a_second_create_if_the_lock_fails(status):
     assert outcome.state == "FAILED"
     assert "record 7 was created, but then setting `open` failed" in outcome.error
     assert [method for method, *_ in sent] == ["POST", "PATCH"]
+
+
+@pytest.mark.parametrize(
+    ("found", "state"),
+    [({"open": False}, "COMPLETED"), ({"open": True}, "IN_DOUBT"), ({}, "IN_DOUBT")],
+)
+async def test_verify_confirms_an_interrupted_create_only_if_the_record_is_locked(found, state):
+    step = (
+        "type: app.tickets.create, effect: once, verify: {done_if: count > 0, steps: "
+        "[{id: check, type: app.tickets.find, connection: app, value: A}]}"
+    )
+    profile = PROFILE.replace("    idempotency_key: {query: request, format: uuid}\n", "")
+    async with serving((500, {}), {"tickets": [{"id": 7, "subject": "A", **found}]}) as server:
+        outcome = await load(server, step, CLOSED, profile).outcome()
+    assert [method for method, *_ in server.requests] == ["POST", "GET"]
+    assert outcome.state == state
+    assert ("set `open` to false" in outcome.error) is (state == "IN_DOUBT")
 
 
 async def side_write(write, *responses):

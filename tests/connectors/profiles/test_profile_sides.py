@@ -157,3 +157,19 @@ async def test_a_side_s_computed_filters_follow_the_same_rules():
     for entry, problem in {"m: '${[1, 5]}'": "declares no list", "n: '${null}'": "empty"}.items():
         with pytest.raises(StepError, match=problem):
             await listed(entry)
+
+
+@pytest.mark.parametrize(
+    ("searched", "own", "is_refused"),
+    [
+        ("subject", "", True),
+        ("code", "", False),
+        ("subject", ", create: false", False),
+        ("subject", ", find: {partial: false}", False),
+    ],
+)
+def test_a_create_that_only_a_partial_list_would_guard_is_refused(searched, own, is_refused):
+    find = f"{{find: {{fields: [{searched}], partial: true}}}}"
+    profile = f"{DESK}overrides: {{records: {{tickets: {find}}}}}\n"
+    findings = build(f"{{record: app.tickets{own}}}", profile=profile).findings
+    assert ["create that record again" in str(one) for one in findings] == [True] * is_refused

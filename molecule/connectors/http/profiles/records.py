@@ -34,7 +34,7 @@ from molecule.connector_base.http.stored_values import UNCHECKED, StoredValues, 
 from molecule.connectors.http.profiles.requests import step_config, with_key
 from molecule.connectors.http.request import HttpRequest
 from molecule.connectors.http.sync.endpoint import GONE, Endpoint, Message, encoded
-from molecule.connectors.http.sync.locked_records import write_endpoint
+from molecule.connectors.http.sync.locked_records import unverified_lock, write_endpoint
 from molecule.connectors.http.sync.records import is_id, value_at, with_values
 from molecule.connectors.http.sync.settings import words_read
 from molecule.expression.expression import data_error, format_value
@@ -198,6 +198,11 @@ class RecordWrite(_RecordStep, standard=True):
         self.data_flow = replace(READS_ONE, reads_document=self.sends_document)
         self.default_output = "keep"
         self.writes = APPENDS if is_create else self._declared_writes(operation)
+        if is_create and side.has("locked_by"):
+            self.unverified_part = self._unverified_lock
+
+    def _unverified_lock(self, request: Request, found: object) -> str:
+        return unverified_lock(self._side, request.body["inputs"]["values"], found)
 
     def _declared_writes(self, operation: ApiOperation) -> Writes:
         name, is_conditional = operation.binding["record"], self._has_version

@@ -1,6 +1,7 @@
 """Write a record in two requests if one of its own values, such as `active: false`, locks it."""
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from typing import Any
 
 from molecule.component.config import Config
 from molecule.component.sync.field_rules import FieldTraits
@@ -17,6 +18,7 @@ from molecule.component.sync.values import same
 from molecule.connectors.http.sync.endpoint import Endpoint, is_outage
 from molecule.connectors.http.sync.records import value_at
 from molecule.connectors.http.sync.writing import WriteEndpoint
+from molecule.expression.expression import format_value
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.sync.links import RecordId, Values, WriteKind
@@ -34,6 +36,30 @@ def lock_traits(side: Config) -> dict[str, FieldTraits]:
         name: FieldTraits(is_text=type(one) is str, is_boolean=type(one) is bool, locks_with=one)
         for name, one in _locks_of(side).items()
     }
+
+
+def unverified_lock(side: Config, values: Values, found: Any) -> str:
+    """Return why the result of a `verify` does not show a create's second request, or ""."""
+    for name, value in _postponed_values(
+        SyncWrite(WriteKind.CREATE, values), _locks_of(side)
+    ).items():
+        shown = list(_outermost_values(found, name))
+        if not shown or not all(same(one, value) for one in shown):
+            return (
+                f"the record was created, but `verify` does not show that the second request has "
+                f"set `{name}` to {format_value(value)}; set that in the application, and resolve "
+                "the step as done"
+            )
+    return ""
+
+
+def _outermost_values(found: Any, name: str) -> Iterator[Any]:
+    """Yield a field of each record in any envelope, but not that of the records inside them."""
+    if isinstance(found, dict) and name in found:
+        yield found[name]
+    elif isinstance(found, dict | list):
+        for one in found.values() if isinstance(found, dict) else found:
+            yield from _outermost_values(one, name)
 
 
 def _locks_of(side: Config) -> Values:

@@ -11,6 +11,7 @@ from molecule.component.capabilities import sync_side_of
 from molecule.component.registry import Registry
 from molecule.component.spec import Field
 from molecule.component.sync.declaration import (
+    PARTIAL_LIST,
     RecordDeclaration,
     SideDeclaration,
     SyncDeclaration,
@@ -222,6 +223,9 @@ class SyncParser:
             declared.application = expanded.with_types(cls(config, whole), side)
         except InvalidConfig as error:
             reader.report(node.items.get(str(error.facts.get("field")), node), where, error.message)
+        if record.may_double(side):
+            with reader.findings.admission():
+                reader.report(node, where, *PARTIAL_LIST)
 
 
 def _has_create_switch(side: YamlNode, cls: type[SyncSide] | None) -> bool:

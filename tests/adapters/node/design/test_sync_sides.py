@@ -77,21 +77,6 @@ async def check(app, old="", new="", within_s=60):
     return result["mistakes"], " ".join(result["warnings"])
 
 
-@pytest.mark.parametrize(
-    ("path", "find", "warns"),
-    [
-        ("/b", "fields: [code], partial: true", True),
-        ("/b", "fields: [email], partial: true", False),
-        ("/b", "fields: [code]", False),
-        ("/a", "fields: [code], partial: true", False),  # The sync creates nothing there.
-    ],
-)
-async def test_a_partial_list_without_a_usable_search_gets_a_warning(app, path, find, warns):
-    side = f'list: {path}, find: {{query: {{q: "${{value}}"}}, {find}}}'
-    mistakes, warnings = await check(app, f"list: {path}", side)
-    assert (mistakes, "may create that record again" in warnings) == ([], warns)
-
-
 async def test_a_wrong_key_is_a_mistake(app):
     assert await check(app) == ([], "")
     (mistake,), _ = await check(app, "by: none", "by: none, id: number")

@@ -133,6 +133,19 @@ async def test_the_next_scan_closes_the_failure_of_an_event_whose_write_was_refu
     assert not (await sync.node.read("failures"))["items"]
 
 
+async def test_a_failure_stays_open_until_its_refused_record_arrives(sync):
+    async def poll():
+        state = (await sync.run())["state"]
+        await sync.node.close_covered_failures()
+        return state, len((await sync.node.read("failures"))["items"]) > 0
+
+    sync.sql("INSERT INTO a VALUES (3, 'c3', 'bad')")
+    await sync.deploy()
+    assert [await poll() for _ in range(4)] == [("FAILED", True)] * 3 + [("COMPLETED", True)]
+    sync.sql("UPDATE a SET name = 'Cy' WHERE id = 3")
+    assert (await poll(), sync.names()) == (("COMPLETED", False), ["Ada", "Bob", "Cy"])
+
+
 @pytest.mark.parametrize("group", [1, 100])
 async def test_written_records_are_counted_and_traced(sync, monkeypatch, group):
     monkeypatch.setattr(write_reports, "_WRITES_MAX", group)
