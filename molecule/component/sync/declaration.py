@@ -10,7 +10,7 @@ from molecule.component.sync.children import ChildRule
 from molecule.component.sync.empty_values import UNDECLARED, NullReading, Spelling
 from molecule.component.sync.field_rules import NO_TRAITS, FieldTraits
 from molecule.component.sync.readers import ValueSource
-from molecule.component.sync.rules import FieldRule, Reader, RecordRules
+from molecule.component.sync.rules import FieldRule, FurtherFields, Reader, RecordRules
 from molecule.component.sync.sides import SyncSide
 from molecule.expression.expression import Expressions
 from molecule.expression.names import Names
@@ -115,7 +115,8 @@ class SideDeclaration:
     required: frozenset[str] = frozenset()
     """The fields that the mapping reads without giving a default."""
     unread: frozenset[str] = frozenset()
-    """The fields of `on_create` and `deletes.set`, which the sync writes but never reads back."""
+    """The fields of `on_create` and `deletes.set` that are not mapped."""
+    further: FurtherFields = field(default_factory=dict)
     in_lines: frozenset[str] = frozenset()
     """The required fields of lines, which the sync's own new lines may lack."""
     confirmed: set[str] = field(default_factory=set)
@@ -132,6 +133,10 @@ class SideDeclaration:
     booleans: set[str] = field(default_factory=set)
     """The fields in which this worker has seen true."""
     lists: dict[str, SideDeclaration] = field(default_factory=dict)
+
+    def expected_of(self, kind: WriteKind) -> set[str]:
+        """Return the fields of a create or a mark whose names only a record can confirm."""
+        return {name for name, must_be_shown in self.further.get(kind, {}).items() if must_be_shown}
 
     def of_lines(self, name: str) -> SideDeclaration:
         """Return the holder of the `traits` and `types` of one list's lines."""
@@ -191,6 +196,7 @@ class RecordDeclaration:
             children=tuple(one.bind(names, self.sides) for one in self.children),
             when=(source[0], target[0]),
             on_create=(source[1], target[1]),
+            further=(self.sides[SOURCE].further, self.sides[TARGET].further),
             mapping=digest(self.rules.mapping, self.reads_environment and names.environment),
         )
 

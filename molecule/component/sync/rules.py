@@ -1,6 +1,7 @@
 """The rules of one record type of a sync, with its expressions bound as plain functions."""
 
 import re
+from collections.abc import Mapping
 from dataclasses import dataclass
 from functools import cached_property
 from types import MappingProxyType
@@ -15,6 +16,10 @@ __all__ = ["DEFAULT_LIMITS", "FieldRule", "Limit", "OnDelete", "Reader", "Record
 
 _LIMIT: Final = re.compile(r"([0-9]+)|(100|[0-9]{1,2}(?:\.[0-9]+)?)%")
 _DAILY_FACTOR: Final = 3
+
+
+type FurtherFields = Mapping[WriteKind, Mapping[str, bool]]
+"""The fields of a create and of a mark, each with whether a record must show it at all."""
 
 
 class OnDelete(NamedTuple):
@@ -85,6 +90,8 @@ class RecordRules:
     """The names of the source's and the target's connection."""
     creates: tuple[bool, bool] = (True, True)
     """False for a side with `create: false`, whose existing records are only updated."""
+    further: tuple[FurtherFields, FurtherFields] = ({}, {})
+    """Each side's fields of `on_create` and `deletes.set`, unless they are write-only."""
 
     def may_create(self, side: int) -> bool:
         """Return whether the direction and the side's `create` allow a new record there."""

@@ -176,6 +176,8 @@ def _unlink(link: Link, side: int) -> None:
 
 def _choose(link: Link, attention: Attention, winner: int | None) -> None:
     link.approved = WriteKind.UPDATE
+    # The only write for a deleted record that can lack a value is its mark.
+    link.is_marked |= winner is None and None in attention.seen and attention.unreadable is None
     for side in SIDES:
         agreed = {k: v for k, v in link.agreed[side].items() if k not in attention.fields}
         if side == winner:

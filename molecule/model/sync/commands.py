@@ -11,6 +11,8 @@ UNSYNCHRONIZED: Final = "unsynchronized"
 """The error code of a run that leaves records behind, which later polls try again."""
 FORBIDDEN: Final = "forbidden"
 """The error code for an input that needs this mark, and lacks it."""
+NOT_STORED: Final = "not_stored"
+"""The error code of a run that has created records without a value, which no poll adds."""
 SURVEY_KEY: Final = "survey"
 """The concurrency key of plans and comparisons, which store nothing and so need no turn."""
 

@@ -11,7 +11,7 @@ from molecule.component.sync.host import SyncHost
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.model.sync.answers import Answer
-from molecule.model.sync.commands import Action
+from molecule.model.sync.commands import NOT_STORED, UNSYNCHRONIZED, Action
 from molecule.model.sync.history import KEEP, Selection
 from molecule.model.sync.links import SIDE_NAMES, SOURCE, State, WriteKind
 from molecule.model.sync.reports import Report
@@ -45,7 +45,7 @@ class ActionRunner:
         self._written: defaultdict[str, Counter[str]] = defaultdict(Counter)
         self._answered: dict[str, Answered] = {}
         self._last_failures: dict[str, str] = {}
-        self.failure = ""
+        self.failure: StepError | None = None
         """After `run`: why the execution must fail, although the other records are written."""
 
     async def run(self, command: Mapping[str, Any]) -> Reply:
@@ -59,7 +59,7 @@ class ActionRunner:
         except StepError as error:
             # A failed step has no line of its own, but its writes have taken effect.
             if self._written:
-                error.message = "; ".join((error.message, *self._warnings()))
+                error.message = "; ".join((error.message, *self._unstored(), *self._warnings()))
             raise
         records, lines = [], []
         for name in self._rules:
@@ -83,8 +83,12 @@ class ActionRunner:
             lines.append(f"{name}: {report.summary() if report else ', '.join(parts)}")
         lines += self._warnings()
         unfinished, has_failed = await self._unfinished_writes(Action(command["action"]))
-        if has_failed:
-            self.failure = "; ".join((unfinished, *lines))
+        if (unstored := self._unstored()) or has_failed:
+            self.failure = StepError(
+                "; ".join(filter(None, (*unstored, unfinished, *lines))),
+                error_class=ErrorClass.DATA,
+                error_code=NOT_STORED if unstored else UNSYNCHRONIZED,
+            )
         elif unfinished:
             lines.append(f"warning: {unfinished}")
         return Reply(({"action": command["action"], "records": records},), "; ".join(lines))
@@ -101,7 +105,15 @@ class ActionRunner:
         # An event or an answer concerns a few records, and does not account for the others.
         is_partial = action in (Action.PLAN, Action.COMPARE, Action.CHECK, Action.ANSWER)
         earlier = {} if is_partial else dict.fromkeys(self._rules, "")
-        return await unfinished_writes.describe(self._host, earlier | self._last_failures)
+        ignored = {
+            one.rules.name: self._host.redact(one.unstored.refusal)
+            for one in self._pairings
+            if one.unstored.refusal
+        }
+        return await unfinished_writes.describe(self._host, earlier | ignored | self._last_failures)
+
+    def _unstored(self) -> list[str]:
+        return [line for one in self._pairings for line in one.unstored.failures(one.rules.name)]
 
     def _warnings(self) -> list[str]:
         copied = (line for one in self._pairings for line in weak_signs.warnings_of(one))

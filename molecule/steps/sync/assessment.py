@@ -28,6 +28,7 @@ from molecule.steps.sync.contradictions import (
     reused_ids,
     side_effects,
     unsent_children,
+    unstored_values,
     weak_signs,
 )
 from molecule.steps.sync.contradictions.blocked_fields import decide_unblocked
@@ -191,6 +192,8 @@ class Assessor:
         if sent_write and record and self._repairs(attempt, intent, sent_write.write, record):
             return
         refused = dict(result.refused)
+        if sent_write and record:
+            refused |= self._check_further(attempt, intent, sent_write.write, record)
         if result.displaced and attempt.has_displaced and not refused:
             # Each write would undo the previous one.
             name = result.displaced[0]
@@ -198,6 +201,19 @@ class Assessor:
         attempt.has_displaced |= bool(result.displaced)
         if refused:
             attempt.ignored, attempt.refusals[side] = tuple(refused), next(iter(refused.values()))
+
+    def _check_further(
+        self, attempt: Attempt, intent: Intent, write: SyncWrite, record: SyncRecord
+    ) -> dict[str, str]:
+        """Report a create that lacks a value of `on_create`, or return a mark's refused fields."""
+        if not (names := unstored_values.unstored_fields(self._rules, intent, write, record)):
+            return {}
+        cause = unstored_values.cause_of(intent, names)
+        if intent.kind is WriteKind.CREATE:
+            self._pairing.unstored.created.setdefault(cause, []).append(record.id)
+            return {}
+        attempt.link.is_marked = False
+        return dict.fromkeys(names, cause)
 
     def _repairs(
         self, attempt: Attempt, intent: Intent, write: SyncWrite, record: SyncRecord

@@ -22,7 +22,6 @@ from molecule.model.effect import Blame, ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.sync.links import SIDE_NAMES, TARGET, RecordId, WriteKind
 from molecule.steps.sync.candidates.capped_lists import UnlistedRecords
-from molecule.steps.sync.contradictions.unshown_fields import UnshownFields
 from molecule.steps.sync.field_guard import FieldGuard
 from molecule.steps.sync.pairing import Pairing, is_outage
 
@@ -70,19 +69,12 @@ def warnings_of(pairings: Sequence[Pairing]) -> list[str]:
     """Return the doubts about a run's writes, for the step's line in the timeline."""
     sides = [cast("_BoundSide", side) for pairing in pairings for side in pairing.sides]
     findings = pairings[0].evidence.warnings if pairings else []
-    unshown = [
-        f"warning: the written records of {pairing.rules.name} at the {SIDE_NAMES[side]} do not "
-        f"show `{name}`; unless the field is write-only, check its spelling"
-        for pairing in pairings
-        for side, bound in enumerate(pairing.sides)
-        for name in sorted(cast("_BoundSide", bound).unshown.missing)
-    ]
     others = [
         one
         for side in sides
         for one in (*side.leftovers, *side.unlisted.warnings, *sorted(side.guard.falses.warnings))
     ]
-    return unshown + others + findings
+    return others + findings
 
 
 class _BoundSide:
@@ -106,7 +98,6 @@ class _BoundSide:
         open_side = partial(self._unbound.for_run, self._send, host.names)
         self.guard = FieldGuard(record, side, connection, open_side)
         self.leftovers: list[str] = []
-        self.unshown = UnshownFields(declared.unread)
         self.unlisted = UnlistedRecords(self._record, side)
         self._may_double = record.may_double(side)
 
@@ -141,7 +132,6 @@ class _BoundSide:
         await self._check_fields()
         results = await self._side.get(ids)
         await self.guard.inspect(results)
-        self.unshown.note_records(results)
         self.unlisted.check(results)
         await self.origin.falses.inspect_stored(results)
         return self._redacted(results)
@@ -180,14 +170,13 @@ class _BoundSide:
         if writes[0].kind is WriteKind.CREATE:
             if self._may_double:  # Only a stored version gets here.
                 return [data_error("; ".join(PARTIAL_LIST)) for _ in writes]
+            if error := await self.guard.create_refusal():
+                return [error] * len(writes)
             self.unlisted.note_create()
         if writes[0].kind in self._declared.steps:
             return [await self._write_with_steps(one) for one in writes]
         results = await self._side.write(writes)
         await self.origin.falses.inspect_stored(results)
-        # A side that lists its fields refuses an unknown one, and reads only the mapped ones.
-        if not self._declared.has_names:
-            self.unshown.note_writes(writes, results)
         if writes[0].kind is WriteKind.DELETE:
             results = list(map(self._deleted, results))
         return self._redacted(results)

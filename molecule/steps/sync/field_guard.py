@@ -36,6 +36,8 @@ class FieldGuard:
         self._written = {
             name for one in record.fields if one.owner != side for name in one.required[side]
         } | self._declared.in_lines
+        self._initial = self._declared.expected_of(WriteKind.CREATE)
+        self._written |= self._initial
         lists = (one.rule.lists[side] for one in record.children)
         self._stored_lists = tuple(f"{one.name}." for one in lists if one.is_stored)
         self._evidence = FieldEvidence(self._declared.required)
@@ -77,7 +79,7 @@ class FieldGuard:
             f"`{name}` was not checked: its parent is empty in the first records"
             for name in sorted(self._unseen())
         )
-        unread = FieldEvidence(() if declared.has_names else declared.unread)
+        unread = FieldEvidence(declared.expected_of(WriteKind.MARK))
         unread.note(self._sample)
         return doubts + [
             f"no record shows `{name}`, so the application may ignore it; check its spelling"
@@ -109,6 +111,17 @@ class FieldGuard:
         await self._search(set().union(*needs) & self._missing())
         unknown = (one & self._missing() for one in needs)
         return refusals | {at: self._absence(min(one)) for at, one in enumerate(unknown) if one}
+
+    async def create_refusal(self) -> StepError | None:
+        """Return the error for every create if no record shows a field of `on_create`."""
+        try:
+            await self._search(doubtful := self._initial - self._declared.confirmed)
+        except StepError as error:
+            if error.error_class is ErrorClass.TRANSIENT_UNKNOWN:  # Nothing has been written.
+                error.error_class = ErrorClass.TRANSIENT_DEFINITE
+            return error
+        missing = self._missing() & doubtful
+        return self._absence(min(missing)) if missing else None
 
     def _empty_origins(self, write: SyncWrite) -> Iterator[str]:
         # A create leaves out the empty fields.
@@ -177,11 +190,14 @@ class FieldGuard:
 
     def _absence(self, name: str) -> StepError:
         hint = _correction(name, {one for values in self._sample for one in paths_of(values)})
+        if name in self._initial:
+            hint += f" If the application does not show it, add `write_only: [{name}]` to this side"
+            return self._error(name, hint)
         hint += f" If the application omits empty fields, write `{self._setting}: {name} ?? null`"
         return self._error(name, hint + (" and set `to`" if self._setting == "from" else ""))
 
     def _error(self, name: str, hint: str) -> StepError:
-        if "." not in name:
+        if "." not in name and name not in self._initial:
             hint += ("" if hint.endswith((".", "?")) else ".") + f" {quoting_hint(name)}"
         return StepError(
             f"{self._record}: no record of {self._connection} has the field `{name}`; {hint}",

@@ -30,6 +30,7 @@ from molecule.steps.sync.contradictions.evidence import Evidence
 from molecule.steps.sync.contradictions.listed_records import confirm_absence
 from molecule.steps.sync.contradictions.side_effects import SentWrite
 from molecule.steps.sync.contradictions.suspicions import Suspicions
+from molecule.steps.sync.contradictions.unstored_values import UnstoredValues
 from molecule.steps.sync.decision import Decision, Parents, relinked_fields
 
 _LIST_PASSES_MAX: Final = 4
@@ -49,6 +50,7 @@ class Pairing:
     """A digest of the place to which each side's connection leads."""
     evidence: Evidence = field(default_factory=Evidence)
     suspicions: Suspicions = field(default_factory=Suspicions)
+    unstored: UnstoredValues = field(default_factory=UnstoredValues)
 
     @property
     def keeps_history(self) -> bool:

@@ -504,6 +504,7 @@ class Reconciler:
         attempts = earlier.attempts + 1 if earlier.seen == (source, target) else 1
         due_ms = 0
         if attempt.ignored and state is State.REFUSED:
+            self._pairing.unstored.refusal = message
             # The application accepts each of these retries, and may notify its users.
             delay_ms = min(_IGNORED_RETRY_MS_MAX, _RETRY_MS_MAX << min(attempts - 1, 20))
             due_ms = self._pairing.now_ms() + delay_ms

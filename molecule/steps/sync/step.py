@@ -18,7 +18,7 @@ from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass, WriteKind
 from molecule.model.errors import Conflict, NotFound, StepError
 from molecule.model.sync.answers import Answer
-from molecule.model.sync.commands import FORBIDDEN, FROM_API, UNSYNCHRONIZED, Action, action_of
+from molecule.model.sync.commands import FORBIDDEN, FROM_API, Action, action_of
 from molecule.model.sync.links import SIDE_NAMES
 from molecule.steps.sync.actions import ActionRunner
 
@@ -152,7 +152,7 @@ class Sync(CoreCapabilities, standard=True):
                 error.message, error_class=ErrorClass.DATA, error_code=error.code
             ) from error
         if runner.failure:
-            raise StepError(runner.failure, error_class=ErrorClass.DATA, error_code=UNSYNCHRONIZED)
+            raise runner.failure
         return reply
 
 

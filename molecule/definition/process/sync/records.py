@@ -21,7 +21,7 @@ from molecule.component.sync.readers import ValueSource
 from molecule.component.sync.sides import SideFields, SyncSide
 from molecule.definition.imported.profile_references import ProfileReferences
 from molecule.definition.process.model import StepNode
-from molecule.definition.process.sync import checks, empty_values, policies
+from molecule.definition.process.sync import checks, empty_values, further_fields, policies
 from molecule.definition.process.sync.children import ChildrenParser, add_to_side
 from molecule.definition.process.sync.fields import (
     FieldParser,
@@ -198,7 +198,7 @@ class SyncParser:
         if _has_create_switch(node, cls):
             node = replace(node, items=dict(node.items), keys=dict(node.keys))
             del node.items["create"], node.keys["create"]
-        allowed = (*cls.settings, *_ON_CREATE, "when", "steps", "empty")
+        allowed = (*cls.settings, *_ON_CREATE, "when", "steps", "empty", "write_only")
         reader.reject_unknown_fields(node, allowed, where)
         if (config := reader.config(node, cls.settings, where)) is None:
             return
@@ -210,6 +210,11 @@ class SyncParser:
         writes = {k: v for k, v in _writes(record, side).items() if k not in declared.steps}
         mapped = {one.written_as[side] for one in record.fields}
         declared.unread = frozenset().union(*writes.values()) - mapped
+        declared.further = further_fields.read(reader, record, side, cls, expanded, where=where)
+        declared.required |= declared.expected_of(WriteKind.CREATE)
+        if read is not None:
+            expected = declared.expected_of(WriteKind.CREATE) | declared.expected_of(WriteKind.MARK)
+            read |= {name.partition(".")[0] for name in expected}
         fields = SideFields(
             None if declared.steps else read,  # The steps may read any field of `current`.
             frozenset(name for names in writes.values() for name in names),

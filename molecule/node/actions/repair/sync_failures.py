@@ -6,7 +6,7 @@ from typing import Final
 from molecule.model.codec import payload
 from molecule.model.effect import ErrorClass
 from molecule.model.runtime.versions.version_traits import SYNCS, SYNCS_RECORD
-from molecule.model.sync.commands import FORBIDDEN, UNSYNCHRONIZED, Action, action_of
+from molecule.model.sync.commands import FORBIDDEN, NOT_STORED, UNSYNCHRONIZED, Action, action_of
 from molecule.model.sync.links import State
 from molecule.node.actions.repair.sources import Owner, RepairSources
 from molecule.node.operation_handlers import View
@@ -29,8 +29,8 @@ async def covered(sources: RepairSources, owner: Owner, failures: Sequence[View]
     result, counts = [], [await store.counts(name) for name in records]
     has_unwritten = any(one.get(state) for one in counts for state in _UNWRITTEN)
     for view in failures:
-        # An invalid input shows a fault in its sender, which no poll corrects.
-        if view["error_code"] in (ErrorClass.DATA, FORBIDDEN) or view["dead_letters"]:
+        # No poll corrects the sender of an invalid input, or a new record that lacks a value.
+        if view["error_code"] in (ErrorClass.DATA, FORBIDDEN, NOT_STORED) or view["dead_letters"]:
             continue
         if SYNCS + view["step"] not in traits:
             continue

@@ -125,13 +125,19 @@ async def test_a_mistyped_nested_field_is_a_mistake(app, field, line, names):
     ("old", "new", "warning"),
     [
         ("name: name", "name: boss.name", "`boss.name` was not checked"),
-        ("{list: /b", "{on_create: {knid: '1'}, list: /b", "no record shows `knid`"),
         ("{list: /b", "{headers: {X-Order: '${order_id}'}, list: /b", "request cannot be built"),
     ],
 )
 async def test_a_field_that_cannot_be_judged_warns(app, old, new, warning):
     mistakes, warnings = await check(app, old, new)
     assert (mistakes, warning in warnings) == ([], True)
+
+
+async def test_a_field_of_on_create_that_no_record_shows_must_be_write_only(app):
+    side = "{on_create: {knid: '1'}, %slist: /b"
+    (mistake,), _ = await check(app, "{list: /b", side % "")
+    assert "add `write_only: [knid]`" in mistake["what"]
+    assert await check(app, "{list: /b", side % "write_only: [knid], ") == ([], "")
 
 
 async def test_an_unpaged_list_of_a_usual_page_size_warns(app, monkeypatch):

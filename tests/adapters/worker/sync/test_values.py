@@ -129,18 +129,55 @@ async def test_each_new_record_gets_its_own_random_value(sync):
     assert len({one["secret"] for one in sync.app.things.values()}) == 2
 
 
-@pytest.mark.parametrize("is_ignored", [True, False])
-async def test_a_run_warns_about_a_field_of_on_create_that_no_record_shows(sync, is_ignored):
+def ignore_unknown_fields(sync):
     def ignore(_request, body, act):
-        if body and is_ignored:
-            del body["actve"]
+        if body:
+            body.pop("actve", None)
         act()
 
     sync.disturb(ignore)
+
+
+async def test_a_create_that_lacks_a_value_of_on_create_fails_and_stops_the_next(sync):
+    ignore_unknown_fields(sync)
     await sync.deploy(to="api", side={"on_create": {"actve": "true"}})
-    execution = await sync.run()
-    timeline = await sync.node.read("timeline", execution["id"])
-    assert ("do not show `actve`" in str(timeline)) is is_ignored
+    failed = await sync.run()
+    assert failed["error_code"] == "not_stored"
+    assert "things 1 must be corrected" in failed["error"]
+    assert "`write_only: [actve]`" in failed["error"]
+    assert (await sync.run())["error_code"] == "unsynchronized"
+    assert sync.api_names() == ["Ada"]
+    await sync.deploy(to="api", side={"on_create": {"actve": "true"}, "write_only": ["actve"]})
+    assert ((await sync.run())["state"], sync.api_names()) == ("COMPLETED", ["Ada", "Bob"])
+    await sync.node.close_covered_failures()
+    assert failed["id"] in str(await sync.node.read("failures"))
+
+
+async def test_a_create_fails_if_the_application_keeps_its_default_for_a_value_of_on_create(sync):
+    sync.disturb(lambda _request, body, act: (body and body.update(status="draft"), act())[0])
+    await sync.deploy(to="api", side={"on_create": {"status": "'publish'"}})
+    assert "has ignored or changed `status`" in (await sync.run())["error"]
+
+
+async def test_an_ignored_mark_is_refused_and_written_after_its_correction(sync):
+    ignore_unknown_fields(sync)
+    await sync.deploy(to="api", deletes={"set": {"actve": False}})
+    await sync.run()
+    sync.sql("DELETE FROM a WHERE id = 1")
+    failed = await sync.run()
+    assert (failed["error_code"], "`actve`" in failed["error"]) == ("unsynchronized", True)
+    await sync.deploy(to="api", deletes={"set": {"active": False}})
+    assert (await sync.run())["state"] == "COMPLETED"
+    assert [one.get("active") for one in sync.app.things.values()] == [False, None]
+
+
+async def test_a_run_fails_if_the_application_ignores_a_mapped_value(sync):
+    await sync.deploy(to="api")
+    await sync.run()
+    sync.disturb(lambda _request, body, act: (body and body.update(name="Ada"), act())[0])
+    sync.sql("UPDATE a SET name = 'Cy' WHERE id = 1")
+    failed = await sync.run()
+    assert (failed["error_code"], "`name`" in failed["error"]) == ("unsynchronized", True)
 
 
 async def test_expressions_calculate_exactly_with_a_table_s_decimals(sync):
