@@ -91,6 +91,7 @@ records:
       displayName: {type: string, required: true}
       mailNickname: {type: string, required: true}
       accountEnabled: {type: boolean, required: true}
+      passwordProfile: {type: object, write_only: true}
       givenName: string
       surname: string
       mail: string

@@ -138,6 +138,7 @@ records:
       description: string
       is_public: boolean
       parent_id: {type: integer, write_only: true}
+      enabled_module_names: {type: array, write_only: true}
       status: {type: integer, read_only: true}
       parent: {type: object, read_only: true}
       created_on: {type: timestamptz, read_only: true}

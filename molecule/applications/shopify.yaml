@@ -283,6 +283,7 @@ records:
       displayFulfillmentStatus: {type: string, read_only: true}
       currentTotalPriceSet: {type: object, read_only: true, decimal_members: [shopMoney.amount]}
       currentTotalTaxSet: {type: object, read_only: true, decimal_members: [shopMoney.amount]}
+      lineItems: {type: array, write_only: true}
       billingAddress: object
       shippingAddress: object
       createdAt: {type: timestamptz, read_only: true}

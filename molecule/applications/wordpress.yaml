@@ -180,4 +180,5 @@ records:
       first_name: {type: string, empty: "", html: true}
       last_name: {type: string, empty: "", html: true}
       roles: array
+      password: {type: string, write_only: true}
       registered_date: {type: timestamptz, read_only: true}

@@ -97,6 +97,7 @@ records:
       organization_id: {type: integer, description: "An `id` from `organizations`, not an `external_id`."}
       tags: array
       custom_fields: array
+      comment: {type: object, write_only: true}
       updated_at: {type: timestamptz, read_only: true}
   users:
     title: Users

@@ -2,21 +2,24 @@
 
 import hashlib
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any, Final
 
+from molecule.component.conversions.declared_values import TypedDecimals, quoted_number
 from molecule.component.sync.children import ChildRule
 from molecule.component.sync.empty_values import UNDECLARED, NullReading, Spelling
 from molecule.component.sync.field_rules import NO_TRAITS, FieldTraits
-from molecule.component.sync.readers import ValueSource
+from molecule.component.sync.readers import ValueSource, as_document
 from molecule.component.sync.rules import FieldRule, FurtherFields, Reader, RecordRules
 from molecule.component.sync.sides import SyncSide
 from molecule.expression.expression import Expressions
 from molecule.expression.names import Names
+from molecule.model.errors import StepError
 from molecule.model.sync.links import SIDES, SOURCE, TARGET, Values, WriteKind
 from molecule.model.types.exact_number import unspelled
-from molecule.model.types.field_types import NO_TYPES
+from molecule.model.types.field_types import NO_TYPES, FieldTypes, nest
 
 PARTIAL_LIST: Final = (
     (
@@ -52,8 +55,28 @@ class FieldDeclaration:
         """Return the field's rule. `sides` describe the record or line that has the field."""
         source, target = (one and one.value for one in self.empty)
 
+        computed_decimals: set[int] = set()
+
         def reader(value: ValueSource, side: int, *, is_back: bool = False) -> Reader:
             types = sides[side].types if sides else NO_TYPES
+            read = plain_reader(value, side, types, is_back=is_back)
+            if value.name or not self.quotes_decimals[1 - side]:
+                return read
+
+            def noting_type(record: Values) -> Any:
+                result = read(record)
+                if side not in computed_decimals and quoted_number(result) is not result:
+                    # `read` may have replaced the side's spelling of "nothing" to succeed.
+                    with suppress(StepError):
+                        if value.gives_decimal(record, names, types):
+                            computed_decimals.add(side)
+                return result
+
+            return noting_type
+
+        def plain_reader(
+            value: ValueSource, side: int, types: FieldTypes, *, is_back: bool
+        ) -> Reader:
             if (spelling := self.empty[side]) is None or spelling.value is None:
                 return value.bind(names, types)
             # The result of `from` or `back` may be computed, and then is not the side's own value.
@@ -80,6 +103,7 @@ class FieldDeclaration:
             empty=(source, target),
             traits=tuple(one.traits for one in sides) or (NO_TRAITS, NO_TRAITS),
             quotes_decimals=self.quotes_decimals,
+            computed_decimals=computed_decimals,
         )
 
 
@@ -117,6 +141,8 @@ class SideDeclaration:
     unread: frozenset[str] = frozenset()
     """The fields of `on_create` and `deletes.set` that are not mapped."""
     further: FurtherFields = field(default_factory=dict)
+    decimals: TypedDecimals | None = None
+    """Converts the values of `on_create` for a side that takes decimals as strings."""
     in_lines: frozenset[str] = frozenset()
     """The required fields of lines, which the sync's own new lines may lack."""
     confirmed: set[str] = field(default_factory=set)
@@ -164,7 +190,10 @@ class SideDeclaration:
         def further(record: Values) -> Any:
             # `$random()` may make a password, which must differ for each record.
             own = replace(names, seed=new_seed())
-            return expressions.of(record, {}, own, other.types)
+            if not self.decimals:
+                return expressions.of(record, {}, own, other.types)
+            values, types = expressions.typed(as_document(record, other.types), own)
+            return self.decimals.written(values, nest(types))
 
         return when, further
 

@@ -2,7 +2,7 @@
 
 import re
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from types import MappingProxyType
 from typing import Any, Final
 
@@ -62,6 +62,8 @@ class FieldRule:
     """Each side's traits by field, which are filled in before its first record is read."""
     quotes_decimals: tuple[bool, bool] = (False, False)
     """Whether each side takes a decimal as a string, and declares no type for this field."""
+    computed_decimals: set[int] = field(default_factory=set)
+    """The sides from whose records the expression has computed a decimal so far."""
 
     def traits_at(self, side: int) -> FieldTraits:
         """Return what a side knows about this field."""
@@ -71,7 +73,9 @@ class FieldRule:
         """Return a value in the form in which a side must receive it."""
         if value is None or value == "":
             return value if self.empty[side] is None else self.empty[side]
-        if self.quotes_decimals[side] and self.traits_at(1 - side).is_decimal:
+        if self.quotes_decimals[side] and (
+            self.traits_at(1 - side).is_decimal or 1 - side in self.computed_decimals
+        ):
             return quoted_number(value)
         is_time = type(value) is str and self.traits_at(side).has_zone
         # A field that is `normalized` may rely on the side's own time zone.

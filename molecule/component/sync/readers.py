@@ -10,9 +10,11 @@ from molecule.component.sync.field_rules import Reader
 from molecule.expression.expression import NOTHING, Expression, data_error, format_value
 from molecule.expression.field_paths import paths_read
 from molecule.expression.names import Names
+from molecule.model.document import Document
+from molecule.model.naming.ids import DocumentId
 from molecule.model.sync.links import Values
 from molecule.model.types.exact_number import SpelledFloat, unspelled
-from molecule.model.types.field_types import NO_TYPES, FieldTypes
+from molecule.model.types.field_types import NO_TYPES, FieldTypes, is_decimal
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,6 +67,12 @@ class ValueSource:
         read, table = wrap(self._reader(names, types)), self.table
         return read if table is None else lambda values: table.translate(read(values))
 
+    def gives_decimal(self, row: Values, names: Names, types: FieldTypes) -> bool:
+        """Return whether the expression's result is typed as a decimal. Raises `StepError`."""
+        if self.expression is None or self.table is not None:
+            return False
+        return is_decimal(self.expression.typed(as_document(row, types), names)[1])
+
     def _reader(self, names: Names, types: FieldTypes) -> Reader:
         name, expression = self.name, self.expression
         if expression is not None:
@@ -83,6 +91,11 @@ class ValueSource:
             return methodcaller("get", name)
         path = name.split(".")
         return lambda row: row[name] if name in row else _nested(row, path)
+
+
+def as_document(row: Values, types: FieldTypes) -> Document:
+    """Return a record in the form from which an expression derives the type of its result."""
+    return Document(DocumentId("0"), row, types=types)
 
 
 def _without_zeros(row: Values, inputs: frozenset[str]) -> Values | None:

@@ -188,8 +188,11 @@ class SchemaTypes:
         return str(schema.get(EDM_KEYWORD, default))
 
 
-def property_names(content: bytes, entity_set: str) -> set[str]:
-    """Return an entity set's properties, or none if the metadata does not determine them."""
+def entity_properties(content: bytes, entity_set: str) -> tuple[set[str], dict[str, str]]:
+    """Return an entity set's properties, and the types of those that version 2 sends as strings.
+
+    There are no properties if the metadata does not determine all of them.
+    """
     try:
         model = Model(content)
         sets = (one for each in model.all("EntityContainer") for one in children(each, "EntitySet"))
@@ -198,10 +201,16 @@ def property_names(content: bytes, entity_set: str) -> set[str]:
         )
         types = model.lineage(type_name)
     except InvalidConfig:
-        return set()
+        return set(), {}
+    properties = [one for each in types for one in each if tag(one).endswith("Property")]
+    quoted = {
+        one.get("Name"): one.get("Type").removeprefix("Edm.")
+        for one in properties
+        if model.version == 2 and one.get("Type") in ("Edm.Decimal", "Edm.Int64")
+    }
     if not types or types[0].get("BaseType") or any(one.get("OpenType") == "true" for one in types):
-        return set()
-    return {one.get("Name") for each in types for one in each if tag(one).endswith("Property")}
+        return set(), quoted
+    return {one.get("Name") for one in properties}, quoted
 
 
 def resolve(schema: Mapping[str, Any], shared: Mapping[str, Any]) -> Mapping[str, Any]:

@@ -101,6 +101,8 @@ class ODataSide(SyncSide):
         self._types = urls.read_types(config)
         if self._changed:
             self._types.setdefault(self._changed, "DateTimeOffset")
+        # All runs share this. The metadata's types stay out of `_types`, which spell stored IDs.
+        self._written_types = dict(self._types)
         self._keys = EntityKeys(self._entity_set, key, self._types)
         self._path = sanitize_path(f"/{self._entity_set}")
         self._selected = {*key, *(fields.read or ()), *filter(None, [self._changed])}
@@ -141,7 +143,8 @@ class ODataSide(SyncSide):
             return response.content if response.is_success else None
 
         content = await self.send(perform) or b""
-        names = await asyncio.to_thread(csdl.property_names, content, self._entity_set)
+        names, quoted = await asyncio.to_thread(csdl.entity_properties, content, self._entity_set)
+        self._written_types.update(quoted | self._types)
         annotated = (one for one in self.fields.written if one.partition("@")[0] in names)
         return {*names, *(one.partition(".")[0] for one in annotated)} or None
 
@@ -197,7 +200,11 @@ class ODataSide(SyncSide):
         """Write each entity if it still has the ETag that was read."""
         builders = [partial(self._write_request, one) for one in writes]
         outcomes = await send_each(
-            self.send, builders, self._types, in_batch=self.config.boolean("batch"), is_write=True
+            self.send,
+            builders,
+            self._written_types,
+            in_batch=self.config.boolean("batch"),
+            is_write=True,
         )
         return [self._write_result(*pair) for pair in zip(writes, outcomes, strict=True)]
 

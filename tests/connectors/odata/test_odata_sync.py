@@ -1,16 +1,19 @@
 """OData as a side of a sync, against mock-sap and scripted responses."""
 
+import json
+
 import httpx2
 import pytest
 from aiohttp import web
 
 from molecule.component.sync.declaration import SideDeclaration
 from molecule.component.sync.readers import ValueSource
+from molecule.component.sync.sides import SyncWrite
 from molecule.connectors.odata import multipart
 from molecule.connectors.odata.sync_keys import EntityKeys
 from molecule.expression.expression import compile_one
 from molecule.expression.names import Names
-from molecule.model.sync.links import State
+from molecule.model.sync.links import State, WriteKind
 from molecule.sdk.testing import installed_components
 from tests.connectors.odata_servers import connected, fake_service, mock_sap
 from tests.fakes.synced_application import ApplicationSync
@@ -154,3 +157,19 @@ async def test_a_mapping_calculates_with_the_decimals_in_types():
     expression = compile_one("[net * 3, net > limit]", installed_components().expressions)
     read = ValueSource(expression=expression).bind(Names(), declared.types)
     assert read({"net": "19.99", "limit": "5.00"}) == [59.97, True]
+
+
+async def test_a_write_to_version_2_takes_its_decimals_from_the_metadata():
+    metadata = """<Edmx Version="1.0" xmlns="urn:edmx"><DataServices><Schema Namespace="S">
+        <EntityType Name="Item"><Property Name="id" Type="Edm.Int32"/>
+        <Property Name="net" Type="Edm.Decimal"/><Property Name="size" Type="Edm.Int32"/>
+        </EntityType><EntityContainer><EntitySet Name="Items" EntityType="S.Item"/>
+        </EntityContainer></Schema></DataServices></Edmx>"""
+    async with fake_service("v2") as service:
+        side = ApplicationSync(service.client, "{entity_set: Items, key: id}", code="id").side
+        service.responses.append(web.Response(text=metadata))
+        assert await side.field_names() == {"id", "net", "size"}
+        for _ in range(2):  # The client may first ask for a CSRF token.
+            service.respond({"d": {"id": 1}}, headers={"X-CSRF-Token": "t"})
+        await side.write([SyncWrite(WriteKind.CREATE, {"net": 19.9, "size": 2})])
+    assert json.loads(service.bodies[-1]) == {"net": "19.9", "size": 2}

@@ -292,6 +292,22 @@ def test_a_sync_sends_an_undeclared_decimal_in_the_form_of_the_profile(profile, 
 
 
 @pytest.mark.parametrize(
+    ("expression", "sent"), [("net * 2", "5"), ("net / 2", "1.25"), ("net > 1 ? 2 : 3", 2)]
+)
+def test_a_sync_sends_a_computed_decimal_in_the_form_of_the_profile(expression, sent):
+    rule = rule_for(f"fee: '{expression}'", STRINGS)
+    assert rule.spelled(1, rule.read[0]({"net": 2.5})) == sent
+
+
+def test_a_sync_sends_the_decimals_of_on_create_in_the_form_of_the_profile():
+    side = "{record: app.tickets, on_create: {fee: net * 2, count: '2', hours: net}}"
+    record = record_of(build(side, profile=STRINGS))
+    record.sides[0].learn({"net": FieldTraits(is_decimal=True)})
+    values = record.bind(Names()).on_create[1]({"net": 2.5})
+    assert values == {"fee": "5", "count": 2, "hours": 2.5}
+
+
+@pytest.mark.parametrize(
     ("expression", "text"), [("net", "19.90"), ("net ?? 0", "19.90"), ('net & "$"', "19.9$")]
 )
 def test_a_sync_copies_trailing_zeros_but_keeps_them_out_of_text(expression, text):

@@ -37,7 +37,8 @@ def read(
     has_names = cls.field_names is not SyncSide.field_names
 
     def checked(names: set[str]) -> dict[str, bool]:
-        return {k: not (has_names or k in known or k in mapped) for k in sorted(names - exempt)}
+        kept = (k for k in sorted(names) if exempt.isdisjoint((k, k.partition(".")[0])))
+        return {k: not (has_names or k in known or k in mapped) for k in kept}
 
     # Own steps decide what becomes of a value.
     creates = rules.may_create(side) and WriteKind.CREATE not in declared.steps

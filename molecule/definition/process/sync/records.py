@@ -8,6 +8,7 @@ from itertools import chain
 from typing import Final
 
 from molecule.component.capabilities import sync_side_of
+from molecule.component.conversions.declared_values import TypedDecimals
 from molecule.component.registry import Registry
 from molecule.component.spec import Field
 from molecule.component.sync.declaration import (
@@ -211,6 +212,8 @@ class SyncParser:
         mapped = {one.written_as[side] for one in record.fields}
         declared.unread = frozenset().union(*writes.values()) - mapped
         declared.further = further_fields.read(reader, record, side, cls, expanded, where=where)
+        if (profile := expanded.sides.get(("", side))) and profile.quotes_decimals:
+            declared.decimals = TypedDecimals("string", profile.fields)
         declared.required |= declared.expected_of(WriteKind.CREATE)
         if read is not None:
             expected = declared.expected_of(WriteKind.CREATE) | declared.expected_of(WriteKind.MARK)
