@@ -541,8 +541,19 @@ class ApprovedFields:
 
 
 @dataclass(frozen=True, slots=True)
+class RowMark:
+    """The write that may take delivered rows out of their source, and so only gets current ones."""
+
+    path: str
+    key: tuple[tuple[str, ...], ...]
+    """The fields of a row by which the write names it."""
+    is_combined: bool
+    """Whether its documents may each stand for several rows."""
+
+
+@dataclass(frozen=True, slots=True)
 class RowCheck:
-    """A read that is repeated before its rows are sent late; see `row_checks.py`."""
+    """A read that is repeated before its rows are sent late or marked; see `row_checks.py`."""
 
     steps: tuple[StepNode, ...]
     """The read, and any steps that split its response into rows."""
@@ -551,6 +562,7 @@ class RowCheck:
     """The steps that get only confirmed rows once one of `waits` has ended."""
     after_outages: frozenset[str]
     """The steps that send only confirmed rows after any long delay."""
+    mark: RowMark | None = None
 
 
 @dataclass(frozen=True, slots=True)

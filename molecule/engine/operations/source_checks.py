@@ -1,5 +1,7 @@
 """Repeat a read after a wait or a long outage, and set aside the rows that it does not confirm.
 
+A read is also repeated before its rows are marked as delivered, and a changed row stays unmarked.
+
 `record_safety/row_checks.py` plans where that happens. The new read runs outside the execution's
 frames, so no checkpoint resumes it, and the next owner reads again.
 
@@ -7,7 +9,8 @@ Invariant: no row is set aside while a request for it may have had an effect at 
 """
 
 import hashlib
-from collections.abc import Iterable, Iterator
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
 from functools import partial
 from typing import Final
@@ -18,6 +21,7 @@ from molecule.definition.analysis.record_safety.record_risks import PACING_MS_MA
 from molecule.definition.process.model import OnError, RowCheck
 from molecule.engine.flow import selection, step_outcomes
 from molecule.engine.protocol.failures import Failure
+from molecule.engine.protocol.instructions import StepNote
 from molecule.engine.state.frames import Effects, Paused, Sequence
 from molecule.engine.state.run_state import Run
 from molecule.engine.state.source_rows import SourceRows
@@ -26,12 +30,14 @@ from molecule.model.codec import payload
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.naming.ids import DocumentId
-from molecule.repair import row_comparison
-from molecule.repair.row_comparison import ROWS_MAX, PlannedWrite
+from molecule.repair.row_comparison import ROWS_MAX
 
 CHANGED_CODE: Final = "row_changed"
 _OUTAGE_MS_MIN: Final = 600_000
 """A failover or a few retries take less."""
+_MARK_CHECK_MS_MIN: Final = 100
+_MARK_CHECK_FACTOR: Final = 10
+"""A loop that marks row by row spends at most a tenth of its time on new reads."""
 _Read = tuple[RowCheck, SourceRows]
 
 
@@ -44,7 +50,7 @@ def keep_rows(run: Run, sequence: Sequence) -> None:
         source.rows = sequence.documents
         # The cluster may delete a batch to which no checkpoint refers.
         source.is_stored |= source.rows.has_batches
-        if not source.rows or (source.rows.count > ROWS_MAX and not check.waits):
+        if not source.rows or (source.rows.count > ROWS_MAX and not (check.waits or check.mark)):
             del run.source_rows[check.steps[0].path]
 
 
@@ -66,6 +72,10 @@ def on_wait_ended(run: Run, frame: Paused, *, is_timer: bool) -> None:
 def holds_back_step(run: Run, sequence: Sequence) -> bool:
     """Return True if the current step starts later, after a new read or without some documents."""
     node = sequence.steps[sequence.index]
+    for check, source in _reads(run):
+        is_mark = check.mark is not None and check.mark.path == node.path
+        if is_mark and source.rows and _holds_back_mark(run, sequence, check, source):
+            return True
     reads = [one for one in _reads(run) if node.path in one[0].after_waits and one[1].has_waited]
     if _waits_for_read(run, reads, sequence):
         return True
@@ -74,11 +84,52 @@ def holds_back_step(run: Run, sequence: Sequence) -> bool:
         run.progress.results += 1
     if not any(source.outdated for _, source in reads):
         return False
-    removed = set[DocumentId]()
+    return _remove(run, sequence, partial(_failure, reads), OnError.DEAD_LETTER)
+
+
+def _holds_back_mark(run: Run, sequence: Sequence, check: RowCheck, source: SourceRows) -> bool:
+    """Leave the rows unmarked that have changed since they were read, for the next run."""
+    node = sequence.steps[sequence.index]
+    valid_ms = max(_MARK_CHECK_MS_MIN, _MARK_CHECK_FACTOR * source.duration_ms)
+    if _waits_for_read(run, [(check, source)], sequence, min(valid_ms, PACING_MS_MAX)):
+        return True
+    if source.problem is not None:
+        source.checked_at_ms = 0
+        run.fail_step(sequence, replace(source.problem, step=node.path))
+        return True
+    if not source.changed:
+        return False
+    message = (
+        f"a row has changed since step {check.steps[0].path} read it, so it stays unmarked for the "
+        "next run; if the read returns other values each time, as `now()` does, add "
+        "`accept_warnings: [stale_record]` to this step"
+    )
+    failure = Failure(ErrorClass.DATA, CHANGED_CODE, message)
+    is_combined = check.mark is not None and check.mark.is_combined
+
+    def failure_of(document: Document) -> Failure | None:
+        is_changed = is_combined or not source.changed.isdisjoint(lineage(document.id))
+        return failure if is_changed else None
+
+    # A dead letter would be wrong here, because its redrive would mark the row.
+    has_removed = _remove(run, sequence, failure_of, OnError.DROP)
+    if has_removed:
+        run.unsent.notes.append(StepNote(node.path, node.type, run.now_ms, 0, 0, 0, detail=message))
+    return has_removed
+
+
+def _remove(
+    run: Run,
+    sequence: Sequence,
+    failure_of: Callable[[Document], Failure | None],
+    on_error: OnError,
+) -> bool:
+    """Keep the documents with a failure from the current step, and return whether any had one."""
+    node, removed = sequence.steps[sequence.index], set[DocumentId]()
     for document in run.lists.documents(sequence.documents):
-        failure = _failure(reads, document)
+        failure = failure_of(document)
         if failure and selection.should_run(run, sequence, node, document) is True:
-            set_aside(run, sequence, document, failure)
+            set_aside(run, sequence, document, failure, on_error)
             removed.add(document.id)
     if removed:
         sequence.documents = run.lists.select(sequence.documents, lambda one: one not in removed)
@@ -107,11 +158,17 @@ def holds_back_request(run: Run, frame: Effects) -> bool | Failure:
     )
 
 
-def set_aside(run: Run, sequence: Sequence, document: Document, failure: Failure) -> None:
-    """Make a dead letter of an outdated document, whatever the step's `on_error` is."""
+def set_aside(
+    run: Run,
+    sequence: Sequence,
+    document: Document,
+    failure: Failure,
+    on_error: OnError = OnError.DEAD_LETTER,
+) -> None:
+    """Remove an outdated document, whatever the step's own `on_error` is."""
     node = replace(
         sequence.steps[sequence.index],
-        on_error=OnError.DEAD_LETTER,
+        on_error=on_error,
         has_default_on_error=False,
         handles_only_data=False,
     )
@@ -128,23 +185,16 @@ def on_read(run: Run, frame: Effects, result: DocumentList | Failure) -> list[Se
     check, source = next(one for one in _reads(run) if one[1].reading is frame)
     stored = source.rows or DocumentList()
     if isinstance(result, Failure):
-        source.outdated, source.problem = set(run.lists.ids(stored)), result.message
+        source.outdated, source.problem = set(run.lists.ids(stored)), result
     else:
-        planned = partial(_as_writes, run, row_checks.used_fields(run.process.definition, check))
-        difference = row_comparison.compare(
-            planned(stored),
-            row_comparison.OfferedWrites(list(planned(result))),
-            steps={"row"},
-            mark="",
-            is_delivered=lambda _: False,
-        )
-        source.outdated = {one.document for one in (*difference.changed, *difference.left)}
-        source.problem = ""
+        _compare(run, check, source, result)
+        source.problem = None
     for other in run.source_rows.values():
         # Two slow reads would otherwise outdate each other for ever.
         if other.checked_at_ms and frame.started_at_ms - other.checked_at_ms <= PACING_MS_MAX:
             other.checked_at_ms = run.now_ms
     waiting, source.waiting = source.waiting, []
+    source.duration_ms = run.now_ms - frame.started_at_ms
     source.reading, source.checked_at_ms, source.tries = None, run.now_ms, {}
     return waiting
 
@@ -154,9 +204,11 @@ def _reads(run: Run) -> Iterator[_Read]:
     return ((checks[path], one) for path, one in run.source_rows.items() if path in checks)
 
 
-def _waits_for_read(run: Run, reads: Iterable[_Read], waiter: Sequence | Effects) -> bool:
+def _waits_for_read(
+    run: Run, reads: Iterable[_Read], waiter: Sequence | Effects, valid_ms: int = PACING_MS_MAX
+) -> bool:
     for check, source in reads:
-        if source.checked_at_ms and run.now_ms - source.checked_at_ms <= PACING_MS_MAX:
+        if source.checked_at_ms and run.now_ms - source.checked_at_ms <= valid_ms:
             continue
         reading = source.reading or _start_read(run, check, source)
         if waiter not in source.waiting:
@@ -188,10 +240,33 @@ def _start_read(run: Run, check: RowCheck, source: SourceRows) -> Effects:
     return frame
 
 
-def _as_writes(run: Run, fields: list[FieldPath], rows: DocumentList) -> Iterator[PlannedWrite]:
-    for row in run.lists.documents(rows):
-        content = payload.encode_value([value_at(row.value, path) for path in fields])
-        yield PlannedWrite("row", row.id, hashlib.sha256(content).hexdigest(), "")
+def _compare(run: Run, check: RowCheck, source: SourceRows, current: DocumentList) -> None:
+    """Note the stored rows that have no equal among the current ones."""
+    fields = row_checks.used_fields(run.process.definition, check)
+    stored, key = source.rows or DocumentList(), check.mark.key if check.mark else ()
+    # Equal rows are separate records, so each needs its own counterpart.
+    unmatched = Counter(_digest(row, fields) for row in run.lists.documents(current))
+    source.outdated, source.changed, keys = set(), set(), set[bytes]()
+    for row in run.lists.documents(stored):
+        if unmatched[digest := _digest(row, fields)]:
+            unmatched[digest] -= 1
+        else:
+            source.outdated.add(row.id)
+            keys.add(_digest(row, key))
+    if not key or not (keys or unmatched.total()):
+        return
+    # A change can move a row behind a query's limit. A request may lease its rows instead.
+    if not (check.steps[0].spec.reads_current and current.count >= stored.count):
+        keys.clear()
+    new = (row for row in run.lists.documents(current) if unmatched[_digest(row, fields)])
+    keys.update(_digest(row, key) for row in new)
+    # One mark may stand for several rows, such as the lines of an order.
+    source.changed = {row.id for row in run.lists.documents(stored) if _digest(row, key) in keys}
+
+
+def _digest(row: Document, fields: Iterable[FieldPath]) -> bytes:
+    content = payload.encode_value([value_at(row.value, path) for path in fields])
+    return hashlib.blake2b(content, digest_size=16).digest()
 
 
 def value_at(value: object, path: FieldPath) -> object:
@@ -208,8 +283,9 @@ def _failure(reads: Iterable[_Read], document: Document) -> Failure | None:
         if source.outdated.isdisjoint(lineage(document.id)):
             continue
         read = check.steps[0].path
-        if source.problem:
-            what = f"step {read} could not read the row again after the wait ({source.problem})"
+        if source.problem is not None:
+            cause = source.problem.message
+            what = f"step {read} could not read the row again after the wait ({cause})"
         else:
             what = f"the row has changed or left its source since step {read} read it"
         message = (

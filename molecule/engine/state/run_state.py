@@ -547,7 +547,8 @@ class Run:
         path, inputs = sequence.steps[sequence.index].path, sequence.documents
         check = self.process.definition.row_checks.get(path)
         if check is not None and not inputs.has_batches and sequence.count == len(inputs):
-            self.source_rows[path] = SourceRows(inputs, self.now_ms, is_stored=bool(check.waits))
+            is_stored = bool(check.waits or check.mark)
+            self.source_rows[path] = SourceRows(inputs, self.now_ms, is_stored=is_stored)
 
     def _is_counted_elsewhere(self, sequence: Sequence) -> bool:
         """Return True if the step's output repeats that of a streamed or distributed `foreach`."""

@@ -1,10 +1,11 @@
-"""The rows of a read as they were, which `operations/source_checks.py` compares after a wait."""
+"""The rows of a read as they were, which `operations/source_checks.py` compares with a new read."""
 
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Self
 
 from molecule.data.lists.document_lists import DocumentList
+from molecule.engine.protocol.failures import Failure
 from molecule.engine.state.frames import Effects, Running, Sequence
 from molecule.model.document import Document, is_batch
 
@@ -31,8 +32,12 @@ class SourceRows:
     """When the latest new read ended, or 0 if a wait has ended since."""
     outdated: set[str] = field(default_factory=set)
     """The ids of the rows that it did not confirm."""
-    problem: str = ""
+    changed: set[str] = field(default_factory=set)
+    """The ids of the rows whose mark would also cover values that were not sent."""
+    problem: Failure | None = None
     """The error of that read, if it failed."""
+    duration_ms: int = 0
+    """How long that read took."""
 
     def encode(self, documents: Callable[[DocumentList], list[Any]]) -> dict[str, Any]:
         """Return the state as JSON data for a checkpoint."""

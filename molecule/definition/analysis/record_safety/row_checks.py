@@ -1,4 +1,4 @@
-"""Plan which reads are repeated after a wait, and before which steps their rows are compared.
+"""Plan which reads are repeated after a wait or before a mark, and where their rows are compared.
 
 `engine/operations/source_checks.py` carries out the plan.
 """
@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from copy import copy
 from dataclasses import replace
 from itertools import dropwhile
-from typing import Any, Protocol, Self, runtime_checkable
+from typing import Any, Final, Protocol, Self, runtime_checkable
 
 from molecule.definition.analysis import step_roles
 from molecule.definition.analysis.lineage import Lineage
@@ -18,11 +18,14 @@ from molecule.definition.process.model import (
     OutputMode,
     ProcessDefinition,
     RowCheck,
+    RowMark,
     StepNode,
 )
 from molecule.definition.syntax.warning_codes import WarningCode
 from molecule.expression.field_paths import FieldPath
-from molecule.model.effect import Effect
+from molecule.model.effect import Effect, WriteKind
+
+_REPLACING: Final = (WriteKind.OVERWRITE, WriteKind.DELETE, WriteKind.REPLACE)
 
 
 @runtime_checkable
@@ -33,12 +36,12 @@ class _RepeatsChanges(Protocol):
 
 
 def plan(definition: ProcessDefinition) -> dict[str, RowCheck]:
-    """Return the check of each read whose rows can wait before they are sent."""
+    """Return the check of each read whose rows can wait before they are sent, or are marked."""
     checks = {}
     for read in step_roles.nested(definition.steps):
         if _is_repeatable(definition, read) and (steps := _steps_to_rows(definition, read)):
             check = _check(definition, steps)
-            if check.after_waits or check.after_outages:
+            if check.after_waits or check.after_outages or check.mark:
                 checks[read.path] = check
     return checks
 
@@ -46,9 +49,7 @@ def plan(definition: ProcessDefinition) -> dict[str, RowCheck]:
 def used_fields(definition: ProcessDefinition, check: RowCheck) -> list[FieldPath]:
     """Return the fields of a row that later steps use. The empty path is the whole row."""
     later = list(step_roles.after(definition.steps, check.steps[-1].path))
-    paths = {one.path for one in later}
-    outermost = tuple(one for one in later if one.path.rpartition("/")[0] not in paths)
-    lineage, used = Lineage(replace(definition, steps=outermost)), set[FieldPath]()
+    lineage, used = _lineage_of_rows(definition, check.steps[-1]), set[FieldPath]()
     for step in later:
         keys = (step.when, step.once_key, step.effect_key, step.record_key, step.source_version)
         if step.is_block:
@@ -56,6 +57,14 @@ def used_fields(definition: ProcessDefinition, check: RowCheck) -> list[FieldPat
         elif not step.capabilities.only_logs:
             used |= lineage.of_setting(step, keys).inputs | lineage.of_result(step).inputs
     return sorted(path for path in used if path[:1] != (PROPERTIES,))
+
+
+def _lineage_of_rows(definition: ProcessDefinition, last: StepNode) -> Lineage:
+    """Return the lineage in which the output of a step is the input."""
+    later = list(step_roles.after(definition.steps, last.path))
+    paths = {one.path for one in later}
+    outermost = tuple(one for one in later if one.path.rpartition("/")[0] not in paths)
+    return Lineage(replace(definition, steps=outermost))
 
 
 def repeated_steps(check: RowCheck, rows: Iterable[Any]) -> tuple[StepNode, ...]:
@@ -142,7 +151,50 @@ def _check(definition: ProcessDefinition, steps: tuple[StepNode, ...]) -> RowChe
         is_first = not any(_sends(one) or _marks(one, connection) for one in route)
         if _sends_one_at_a_time(step) and (unchecked or (is_first and step_roles.is_final(step))):
             after_outages.add(step.path)
-    return RowCheck(steps, frozenset(waits), frozenset(after_waits), frozenset(after_outages))
+    mark = _mark(definition, steps, later)
+    return RowCheck(steps, frozenset(waits), frozenset(after_waits), frozenset(after_outages), mark)
+
+
+def _mark(
+    definition: ProcessDefinition, steps: tuple[StepNode, ...], later: list[StepNode]
+) -> RowMark | None:
+    """Return a poll's first write to its source, if the next run may deliver a row again."""
+    read, writes = steps[0], list(filter(_sends, later))
+    mark = next((one for one in writes if one.connection == read.connection), None)
+    if mark is None or not own_source.may_mark(mark) or not _may_be_checked(definition, mark):
+        return None
+    source = own_source.find(definition)
+    if source is None or not (source.step == read.path and source.mark and source.is_polled):
+        return None
+    # A cursor, `diff` or `dedup` decides by itself whether a changed row comes again.
+    if definition.progress.bookmarks or any(map(step_roles.saves_progress, definition.all_steps())):
+        return None
+    route = [one for one in step_roles.before(definition.steps, mark.path) if one in later]
+    lineage = _lineage_of_rows(definition, steps[-1])
+    key = _key_fields(lineage, mark)
+    sent = [one for one in route if one in writes]
+    if not (key and sent and all(_delivers_changes(lineage, one, key) for one in sent)):
+        return None
+    return RowMark(mark.path, tuple(sorted(key)), any(map(_merges, route)))
+
+
+def _key_fields(lineage: Lineage, write: StepNode) -> set[FieldPath]:
+    """Return the fields that name a write's record, or all that it uses if it declares none."""
+    sources = (write.record_key,) if write.record_key else write.writes.key_sources
+    origins = [
+        lineage.of_field(write, one) if isinstance(one, str) else lineage.of_setting(write, one)
+        for one in sources
+    ]
+    paths = (path for one in origins or [lineage.of_result(write)] for path in one.inputs)
+    return {path for path in paths if path[:1] != (PROPERTIES,)}
+
+
+def _delivers_changes(lineage: Lineage, write: StepNode, key: set[FieldPath]) -> bool:
+    """Return whether a changed row must reach a write again, unlike an invoice that was paid."""
+    if own := write.once_key or write.effect_key:
+        # A key with more than the row's own, such as its version, makes each change a record.
+        return key < lineage.of_setting(write, own).inputs
+    return write.writes.kind in _REPLACING and not write.writes.is_private
 
 
 def _may_be_checked(definition: ProcessDefinition, step: StepNode) -> bool:

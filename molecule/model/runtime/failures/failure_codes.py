@@ -104,7 +104,7 @@ EXPLANATIONS: Final[Mapping[str, tuple[str, str]]] = {
         "correct the source, and run the process again",
     ),
     "row_changed": (
-        "after a wait or a long outage, a new read did not return the row as it was first read",
+        "after a wait or an outage, or before a mark, a new read did not return the row unchanged",
         "discard the dead letter if the source is right, or use `molecule repair --rows stored`",
     ),
     "result_purged": (

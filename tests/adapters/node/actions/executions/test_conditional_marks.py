@@ -1,4 +1,4 @@
-"""The manual's conditional mark leaves a row that changes during its delivery for the next run."""
+"""A row that changes during its delivery stays unmarked, and the next run sends it."""
 
 import re
 from pathlib import Path
@@ -6,31 +6,111 @@ from pathlib import Path
 import pytest
 import yaml
 
-from tests.adapters.node.actions.executions.test_write_order import UPSERT, shop_with
+from molecule.config import Limits
+from tests.fakes.billing import open_billing
 
 pytestmark = pytest.mark.slow
 
 PAGE = Path(__file__).parents[5] / "docs/reference/record-guarantees.md"
-READ = {"id": "read", "type": "sql.query", "connection": "db"}
-READ |= {"statement": "SELECT id, name FROM customers WHERE NOT synced"}
-SEND = UPSERT | {"values": {"id": "id", "s": "name"}}
+QUERY = "SELECT id, name FROM customers WHERE NOT synced"
+READ = f"{{id: read, type: sql.query, connection: db, statement: '{QUERY}'}}"
+SEND = "{id: send, type: sql.upsert, connection: crm, table: contacts, match: id}"
+MARK = (
+    "{id: mark, type: sql.upsert, connection: db, table: customers, match: id, "
+    "values: {id: id, synced: 'true'}}"
+)
+UPDATE = (
+    "{id: mark, type: sql.execute, connection: db, parameters: {id: id}, effect: idempotent, "
+    "statement: 'UPDATE customers SET synced = true WHERE id = :id'}"
+)
+ADD = "{id: send, type: sql.insert, connection: crm, table: contacts, once_per: {contact: %s}}"
 SOURCE = (
     "CREATE TABLE customers (id INTEGER PRIMARY KEY, name TEXT, synced BOOLEAN)",
-    "INSERT INTO customers VALUES (1, 'old', false), (2, NULL, false)",
-    """CREATE TRIGGER meanwhile AFTER INSERT ON t
-    BEGIN UPDATE customers SET name = 'new', synced = false WHERE id = 1; END""",
+    "INSERT INTO customers VALUES (1, 'a', false), (2, NULL, false), (3, 'c', false)",
 )
+SENT = [(1, "new"), (2, None), (3, "c")]
 
 
-async def test_a_change_between_the_read_and_the_mark_arrives(tmp_path):
-    (example,) = re.findall(r"```yaml\n(- id: mark\n.*?)```", PAGE.read_text(), re.DOTALL)
-    (mark,) = yaml.safe_load(example)
-    async with shop_with(tmp_path, UPSERT) as shop:
+@pytest.fixture(params=[1000, 2], ids=["short", "long"])
+async def shop(tmp_path, request):
+    async with open_billing(tmp_path, Limits(batch_rows=request.param)) as shop:
+        shop.connections["crm"] = shop.connections["db"]
         for statement in SOURCE:
             shop.sql(statement)
-        shop._process["trigger"] = {"type": "schedule", "every": "1h"}
-        await shop.deploy(READ, SEND, mark | {"connection": "db"})
-        for _ in range(2):
-            await shop.run({})
-        assert shop.rows("id, s") == [(1, "new"), (2, None)]
-        assert list(shop.sql("SELECT synced FROM customers")) == [(1,), (1,)]
+        yield shop
+
+
+def change_during_delivery(shop, change="name = 'new', synced = false", key="PRIMARY KEY"):
+    shop.sql(f"CREATE TABLE contacts (id INTEGER {key}, name TEXT)")
+    shop.sql(
+        "CREATE TRIGGER meanwhile AFTER INSERT ON contacts WHEN new.name = 'a' "
+        f"BEGIN UPDATE customers SET {change} WHERE id = 1; END"
+    )
+
+
+def unmarked(shop):
+    return [number for number, _ in shop.sql(QUERY)]
+
+
+@pytest.mark.parametrize(
+    ("steps", "left"),
+    [
+        ((READ, SEND, MARK), [1]),
+        ((READ, SEND, UPDATE), [1]),
+        ((READ.replace(QUERY, f"{QUERY} ORDER BY name LIMIT 2"), SEND, MARK), [1, 3]),
+        ((READ, f"{{id: each, type: foreach, steps: [{SEND}, {MARK}]}}"), [1]),
+        (
+            (READ, "{id: all, type: combine}, {id: rows, type: split, path: $}", SEND, MARK),
+            [1, 2, 3],
+        ),
+    ],
+    ids=["upsert", "statement", "limit", "loop", "combined"],
+)
+async def test_a_change_between_the_read_and_the_mark_arrives(shop, steps, left):
+    change_during_delivery(shop)
+    await shop.apply(*steps, options="")
+    name = await shop.run()
+    assert (unmarked(shop), await shop.dead_letters()) == (left, [])
+    assert (await shop.node.read("balance", name))["totals"]["unexplained"] == 0
+    assert "stays unmarked" in await shop.timeline(name)
+    await shop.run()
+    assert (shop.rows("contacts"), unmarked(shop)) == (SENT, [])
+
+
+@pytest.mark.parametrize(
+    ("key", "sent"), [("id", ["a"]), ("'[id, name]'", ["a", "new"])], ids=["record", "version"]
+)
+async def test_a_changed_row_is_added_again_only_if_its_key_has_changed(shop, key, sent):
+    change_during_delivery(shop, key="")
+    shop.sql("DELETE FROM customers WHERE id = 2")
+    await shop.apply(READ, ADD % key, MARK, options="")
+    for _ in range(2):
+        await shop.run()
+    assert [name for number, name in shop.rows("contacts") if number == 1] == sent
+    assert unmarked(shop) == []
+
+
+async def test_a_row_that_has_left_the_read_is_still_marked(shop):
+    change_during_delivery(shop, "name = 'gone'")
+    read = READ.replace(QUERY, f"{QUERY} AND coalesce(length(name), 0) < 2")
+    await shop.apply(read, SEND, MARK, options="")
+    await shop.run()
+    assert unmarked(shop) == []
+
+
+async def test_a_failed_second_read_fails_the_run_and_marks_nothing(shop):
+    change_during_delivery(shop, "name = '{'")
+    read = READ.replace(QUERY, f"{QUERY} AND (unicode(name) IS NOT 123 OR json(name))")
+    await shop.apply(read, SEND, MARK, options="")
+    await shop.run(state="FAILED")
+    assert unmarked(shop) == [1, 2, 3]
+
+
+async def test_the_manuals_conditional_mark_needs_no_second_read(shop):
+    (example,) = re.findall(r"```yaml\n(- id: mark\n.*?)```", PAGE.read_text(), re.DOTALL)
+    mark = yaml.safe_load(example)[0] | {"connection": "db", "accept_warnings": ["stale_record"]}
+    change_during_delivery(shop)
+    await shop.apply(READ, SEND, yaml.safe_dump(mark, default_flow_style=True), options="")
+    assert "stays unmarked" not in await shop.timeline(await shop.run())
+    await shop.run()
+    assert (shop.rows("contacts"), unmarked(shop)) == (SENT, [])
