@@ -95,9 +95,11 @@ def _may_be_overtaken(definition: ProcessDefinition, step: StepNode) -> bool:
     if plan is None and _replaces_by_moving(step):
         return not turns.decide(definition, own_source.find(definition)).takes_turns
     if not kept_turns.needs_turn_during_wait(definition, step):
-        return False
+        is_unnoticed = kept_turns.is_unnoticed_if_late(definition, step)
+        has_turns = order.input_key is not None
+        return is_unnoticed and has_turns and not kept_turns.keeps_every_turn(definition)
     earlier = step_roles.before(definition.steps, step.path)
-    # An input with several records gives up its turn in any case.
+    # Only the author knows whether a list that waits may hold up every record.
     return not kept_turns.keeps_turn(definition) or any(map(step_roles.may_split, earlier))
 
 

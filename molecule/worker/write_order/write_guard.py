@@ -335,10 +335,10 @@ class WriteGuard:
         return replace(event, reply=reply)
 
     def _must_refuse(self, verdict: Verdict) -> bool:
-        # A first run fails only for a certain conflict. While its caller still waits, the newer
-        # request overlaps with this one, so either order is right.
-        is_certain = verdict.action is Action.REFUSE and self._order.waits_for_targets
-        return self._is_repair or is_certain
+        # A run that repeats its own rows goes on to the later ones. While its caller still waits,
+        # the newer request overlaps with this one, so either order is right.
+        is_conflict = verdict.action is Action.REFUSE or verdict.newer != self._origin
+        return self._is_repair or (is_conflict and self._order.waits_for_targets)
 
     def _refused(self, item: PerformRequest, opened: OpenedProcess, failure: Failure) -> Event:
         failure = opened.redact_failure(item.step, failure.at(item.step.path))

@@ -122,6 +122,9 @@ def leave_key(state: ClusterState, execution: Execution, changes: Changes) -> No
     for lists in list_queues.followers(key.key):
         if (name := KeyName(key.environment, key.process, lists)) in state.key_queues:
             wake_key_holders(state, name, changes)
+    if key.key.startswith(list_queues.LISTS) and list_queues.holds_up_records(state, execution):
+        for name in list_queues.records_behind(state, key):
+            wake_key_holders(state, name, changes)
 
 
 def wake_key_holders(state: ClusterState, key: KeyName, changes: Changes) -> None:

@@ -37,7 +37,10 @@ def derive_key(state: ClusterState, version: Version, command: wire.SubmitExecut
     digest = digests[0] if len(digests) == 1 else ""
     # A concurrency key would make `fast_failover` wait for the lease.
     is_free = not (version.keyed or version.fast_failover)
-    is_wanted = digest or (key.is_required and not command.has_waiting_caller)
+    is_wanted = digest or (
+        key.is_required
+        and (not command.has_waiting_caller or list_queues.keeps_every_turn(state, version))
+    )
     if is_free and is_wanted and not overlap_policy.effective_key(state, version, command):
         command.concurrency_key = _queue(state, version, key, command, digest)
     return scheme + digest if digest and key.is_exact else ""
@@ -50,8 +53,15 @@ def _queue(
     command: wire.SubmitExecution,
     digest: str,
 ) -> str:
+    def queue(name: str) -> KeyName:
+        return KeyName(command.environment, ProcessName(command.process), name)
+
     def exists(name: str) -> bool:
-        return KeyName(command.environment, ProcessName(command.process), name) in state.key_queues
+        return queue(name) in state.key_queues
+
+    def waits_outside(lists: str) -> bool:
+        is_kept = bool(digest) and list_queues.keeps_every_turn(state, version)
+        return is_kept and list_queues.blocking_list(state, queue(lists)) is not None
 
     destination = ""
     if key.destination:
@@ -61,7 +71,7 @@ def _queue(
     if not command.has_waiting_caller:
         # An unfinished list may hold an older state of this record.
         for name in (LISTS, lists):
-            if exists(name):
+            if exists(name) and not waits_outside(name):
                 return name
     if not digest:
         return lists
@@ -73,9 +83,10 @@ def _queue(
 
 def on_waiting(state: ClusterState, execution: Execution, changes: Changes) -> None:
     """Release the key of an execution that has started its own wait, unless its writes need it."""
-    is_kept = (
+    version = run_queues.version_of(state, execution)
+    is_kept = list_queues.keeps_every_turn(state, version) or (
         state.rules_version >= _KEPT_TURN_RULES
-        and version_traits.KEEPS_RECORD_TURN in run_queues.version_of(state, execution).traits
+        and version_traits.KEEPS_RECORD_TURN in version.traits
         # A list would hold up every record, and a dispatched execution may need the same key.
         and not execution.concurrency_key.startswith(LISTS)
         and execution.reason != WaitReason.DISPATCHED

@@ -6,7 +6,9 @@ It usually gives the turn up, because the write log leaves out a write that has 
 from typing import Final
 
 from molecule.definition.analysis import block_members, step_roles
+from molecule.definition.process import accepted_warnings
 from molecule.definition.process.model import ProcessDefinition, StepNode
+from molecule.definition.syntax.warning_codes import WarningCode
 from molecule.model.effect import WriteKind
 
 _CHANGING: Final = (WriteKind.OVERWRITE, WriteKind.DELETE)
@@ -18,25 +20,77 @@ def keeps_turn(definition: ProcessDefinition) -> bool:
     # An input without a key of its own would hold up every record.
     if order.input_key is None or not all(order.input_key.paths):
         return False
-    steps = list(block_members.in_place_of_blocks(step_roles.nested(definition.steps)))
-    # The record's next input may be due earlier, or may send the signal that ends the wait.
-    is_scheduled = any(one.capabilities.due_time is not None for one in steps)
-    if is_scheduled or any(one.capabilities.sends_signal for one in steps):
+    steps = _steps(definition)
+    is_needed = any(needs_turn_during_wait(definition, one) for one in steps)
+    return is_needed and not any(map(_needs_next_input, steps))
+
+
+def keeps_every_turn(definition: ProcessDefinition) -> bool:
+    """Return whether lists keep their turn too, and so do executions that wait for others.
+
+    That holds up more work, so it is only for writes whose lateness nothing else would notice.
+    """
+    if definition.write_order.input_key is None:
         return False
-    return any(needs_turn_during_wait(definition, one) for one in steps)
+    steps = _steps(definition)
+    is_needed = any(
+        is_unnoticed_if_late(definition, one)
+        and not accepted_warnings.accepts(definition, one, WarningCode.OVERTAKEN_WRITE)
+        for one in steps
+    )
+    return is_needed and not any(
+        _needs_next_input(one) or _may_await_own_process(definition, one) for one in steps
+    )
 
 
 def needs_turn_during_wait(definition: ProcessDefinition, step: StepNode) -> bool:
     """Return whether the step follows a wait, and its write cannot be left out if it is late."""
+    earlier = step_roles.before(definition.steps, step.path)
+    return _cannot_be_left_out(definition, step) and any(map(_waits, earlier))
+
+
+def is_unnoticed_if_late(definition: ProcessDefinition, step: StepNode) -> bool:
+    """Return whether a write that needs its turn follows any wait, and is not in the write log."""
+    if step.path in definition.write_order.writes or not _cannot_be_left_out(definition, step):
+        return False
+    around = (one for one in definition.all_steps() if step_roles.is_inside(step.path, one))
+    earlier = (*step_roles.before(definition.steps, step.path), *around)
+    return any(_waits(one) or _awaits_execution(one) for one in earlier)
+
+
+def _steps(definition: ProcessDefinition) -> list[StepNode]:
+    return list(block_members.in_place_of_blocks(step_roles.nested(definition.steps)))
+
+
+def _cannot_be_left_out(definition: ProcessDefinition, step: StepNode) -> bool:
     writes = step.writes
     if not step_roles.delivers(step) or writes.is_private or step.has_source_version:
         return False
-    plan = definition.write_order.writes.get(step.path)
     if writes.ordering_key:
-        is_needed = True  # A consumer sees only the order of publication.
-    elif plan is None:
-        is_needed = writes.hides_keys or (writes.by_row and writes.kind in _CHANGING)
-    else:
-        is_needed = plan.is_opaque or writes.is_partial or not plan.can_skip
-    earlier = step_roles.before(definition.steps, step.path)
-    return is_needed and any(one.spec.waits and not one.is_block for one in earlier)
+        return True  # A consumer sees only the order of publication.
+    if (plan := definition.write_order.writes.get(step.path)) is None:
+        return writes.hides_keys or (writes.by_row and writes.kind in _CHANGING)
+    return plan.is_opaque or writes.is_partial or not plan.can_skip
+
+
+def _waits(step: StepNode) -> bool:
+    return step.spec.waits and not step.is_block
+
+
+def _awaits_execution(step: StepNode) -> bool:
+    declared = step.capabilities
+    is_call = declared.starts_process and step.component.waits_for_end
+    return bool(is_call or (step.is_block and declared.spread))
+
+
+def _needs_next_input(step: StepNode) -> bool:
+    """Return whether the record's next input may be due earlier, or may end a wait."""
+    return step.capabilities.due_time is not None or step.capabilities.sends_signal
+
+
+def _may_await_own_process(definition: ProcessDefinition, step: StepNode) -> bool:
+    """Return whether the execution that the step waits for could need the same turn."""
+    if not (step.capabilities.starts_process and step.component.waits_for_end):
+        return False
+    process = step.config.template("process")
+    return not process.fixed or process.shape == definition.name
