@@ -396,7 +396,6 @@ SETTINGS: Final = (
     Setting("zero_dates", _WAREHOUSES, "fail"),
     Setting("unbounded_decimals", _WAREHOUSES, "fail"),
     Setting("max_snapshots", ("iceberg.write",), 0),
-    Setting("protect", ("dedup", "diff"), respelled={"declared": lambda _: None}),
     Setting("duplicate", ("dedup",), respelled={"tell": lambda _: "report"}),
     Setting("per", _MESSAGES, "message"),
     Setting(
@@ -484,6 +483,7 @@ SETTINGS: Final = (
         caution="a return status other than 0 now fails; if it is a count or an ID, set "
         "`return_status: output`",
     ),
+    Setting("protect", ("dedup", "diff")),
     Setting("if_grown", _of(f"{_FILES} object", "watch")),
     Setting("row_lists", _of("sql", "insert", "upsert")),
     Setting("outdated_writes", _OPTIONS),

@@ -36,9 +36,9 @@ def plan(steps: Sequence[StepNode], trigger: TriggerNode) -> ProgressPlan:
         path: [
             write
             for write in step_roles.after(steps, path)
-            if _must_not_repeat(every, dedup, write) and not _may_be_emptied(steps, path, write)
+            if _must_not_repeat(every, write) and not _may_be_emptied(steps, path, write)
         ]
-        for path, dedup in dedups.items()
+        for path in dedups
     }
     return ProgressPlan(
         dict(_baselines(steps, every, trigger, receivers, inherited)),
@@ -53,7 +53,7 @@ def plan(steps: Sequence[StepNode], trigger: TriggerNode) -> ProgressPlan:
             write.path
             for dedup, final in final_steps.items()
             for write in step_roles.after(steps, dedup)
-            if write.path not in final and _must_not_repeat(every, dedups[dedup], write)
+            if write.path not in final and _must_not_repeat(every, write)
             if write.effect is Effect.ONCE or not _may_be_emptied(steps, dedup, write)
         ),
         receivers,
@@ -79,22 +79,21 @@ def _inherited(
         writes = {
             _name(every, write): write
             for write in step_roles.after(steps, tracker.path)
-            if _must_not_repeat(every, tracker, write) or _starts_again(tracker, write)
+            if _must_not_repeat(every, write) or _starts_again(write)
             if not _may_be_emptied(steps, tracker.path, write)
         }
         yield from inherited_keys.plan(steps, tracker, _name(every, tracker), writes).items()
 
 
-def _starts_again(tracker: StepNode, write: StepNode) -> bool:
+def _starts_again(write: StepNode) -> bool:
     """Return whether another execution would start a second process for the same record."""
     is_plain = write.effect is Effect.IDEMPOTENT and write.effect_key is None and not write.undo
-    is_protected = tracker.config.text("protect") != "none"
-    return write.capabilities.starts_process and is_plain and is_protected
+    return write.capabilities.starts_process and is_plain
 
 
-def _must_not_repeat(every: list[StepNode], tracker: StepNode, write: StepNode) -> bool:
+def _must_not_repeat(every: list[StepNode], write: StepNode) -> bool:
     """Return whether a write outlasts a failure, and another execution would apply it again."""
-    if tracker.config.text("protect") == "none" or write.once_per is not None:
+    if write.once_per is not None:
         return False
     is_keyed = rereads.relies_on_keys(write) and rereads.is_deduplicated(write)
     is_added = (is_keyed or write.appends_list) and write.effect_key is None
@@ -117,7 +116,7 @@ def _receivers(
     for diff in (step for step in every if step.capabilities.compares_baseline):
         later = list(step_roles.after(steps, diff.path))
         for step in later:
-            if not _must_not_repeat(every, diff, step):
+            if not _must_not_repeat(every, step):
                 continue
             around = _around(every, step)
             if any(one.spec.per == "block:each" and one.component.spread for one in around):

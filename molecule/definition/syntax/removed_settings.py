@@ -29,6 +29,10 @@ FIELDS: Final = {
     "mapped_binary": "copy the field with `$string(...)` if the step must read its base64 text",
     "outdated_writes": "expect a retry to leave out a row that a later one replaces",
     "pool_scope": "raise the connection's `pool` if calls wait for it",
+    "protect": (
+        "set `effect: idempotent` on a step whose target ignores duplicates, or `effect: pure` on "
+        "a request that only reads"
+    ),
     "repeated_keys": "let the connection's user create the table `molecule_effects`",
     "row_lists": "set `intents_per_commit: 1` if each document needs its own transaction",
     "text_formulas": 'expect a field such as ="00123" to be read as 00123',
@@ -52,7 +56,6 @@ _VALUES: Final = {
     "ambiguous_dates": ("warn", "write `allow` to let the database choose the order, or `fail`"),
     "if_duplicate": ("warn", "write `skip`"),
     "missing_fields": ("warn", "delete the line, and list optional fields in `optional_fields`"),
-    "protect": ("declared", "delete the line, and set `effect: pure` on a request that only reads"),
     "return_status": ("warn", "write `output` if the status is a count or an ID, or else `fail`"),
     "rounding": ("warn", "write `allow`"),
     "shape": (

@@ -63,11 +63,6 @@ _REMOVED_IN_MEMORY_MAX: Final = 100_000
                 "document's whole value.",
                 required=False,
             ).as_key(),
-            "protect": Field.choice(
-                "Which `once` steps do not get a row again after a failed execution.",
-                ("all", "none"),
-                default="all",
-            ),
             "max_deletes": Field.any(
                 "Number of removed documents, or percentage such as `10%`, above which the step "
                 "waits for approval before it outputs anything. Default: no limit.",

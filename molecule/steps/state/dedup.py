@@ -42,11 +42,6 @@ from molecule.model.errors import StepError
                 ("duplicate", "fail"),
                 default="duplicate",
             ),
-            "protect": Field.choice(
-                "Which `once` steps do not get a row again after a failed execution.",
-                ("all", "none"),
-                default="all",
-            ),
         },
         effect=None,
         inside="cluster",

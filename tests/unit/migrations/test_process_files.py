@@ -97,9 +97,10 @@ def test_json_stays_json():
     }
 
 
-def test_a_tracker_that_protected_only_declared_steps_protects_all():
+@pytest.mark.parametrize("value", ["all", "declared", "none"])
+def test_every_tracker_protects_all_steps(value):
     step = "{id: a, type: dedup, key: id%s}"
-    assert migrated(process(step % ", protect: declared", 2)).text == process(step % "", 2)
+    assert migrated(process(step % f", protect: {value}", 2)).text == process(step % "", 2)
 
 
 def test_a_layout_that_cannot_be_edited_is_given_up_but_not_a_value():

@@ -176,7 +176,7 @@ def _after_tracker(
     """Yield the repeat that `dedup` or `diff` cannot rule out after a failed execution."""
     steps, is_diff = definition.steps, tracker.capabilities.compares_baseline
     around = (one for one in step_roles.nested(steps) if step_roles.is_inside(step.path, one))
-    if tracker.config.text("protect") == "none" or any(one.undo for one in (step, *around)):
+    if any(one.undo for one in (step, *around)):
         return
     earlier = {one.path for one in step_roles.before(steps, step.path)}
     between = [one for one in step_roles.after(steps, tracker.path) if one.path in earlier]

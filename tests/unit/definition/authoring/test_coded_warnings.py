@@ -113,7 +113,6 @@ def test_a_refund_in_a_called_process_is_checked_with_its_callers_dedup():
         (MANUAL, [INSERT]),
         (MANUAL, [DEDUP, PAY]),
         (MANUAL, [DEDUP, REFUNDED.replace("desk", "bank")]),
-        (MANUAL, [DEDUP[:-1] + ", protect: none}", INSERT]),
         (HOURLY, [READ, DIFF, INSERT]),
         (HOURLY, [READ, REPLACE]),
         (HOURLY, [READ, "{id: all, type: combine}", PAY]),

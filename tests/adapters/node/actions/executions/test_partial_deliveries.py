@@ -119,26 +119,17 @@ async def test_only_a_repair_finishes_a_partly_delivered_row(job, read, writes, 
         assert not (await player.node.read("failures"))["items"]
 
 
-@pytest.mark.parametrize(
-    ("fields", "dedup", "requests"),
-    [
-        ({}, {}, 1),
-        ({"effect": "once"}, {"protect": "none"}, 2),
-    ],
-)
-async def test_protect_decides_which_requests_are_left_out(fields, dedup, requests):
+async def test_a_request_after_dedup_is_not_repeated():
     plan = Plan("deduplicated batches", ("pay", "mirror"))
     async with player_of(plan) as player:
         process = plan.process(2)
         del process["steps"][1]["write_kind"]
-        process["steps"][1] |= fields
-        process["steps"][0] = process["steps"][0] | dedup  # Other plans share this step.
         await player.node.apply(player.targets.files(process))
         player.targets.refuse("mirror", [1])
         await player.change([(1, 5)])
         player.targets.refuse()
         await player.source.deliver(player.changes)
-        assert len(player.targets.rows("pay")) == requests
+        assert len(player.targets.rows("pay")) == 1
         assert player.targets.rows("mirror") == [(1, 5)]
 
 
