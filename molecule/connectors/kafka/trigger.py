@@ -64,7 +64,7 @@ days after the last commit, and a predecessor's delayed commit could move them b
             "partitioned": Field.choice(
                 "Ordering of executions: `key` runs executions with the same message key "
                 "one at a time, and `partition` runs executions from the same partition "
-                "one at a time. Default: the [source order](order.md#source-order).",
+                "one at a time. Default: the [source order](concurrency.md#source-order).",
                 ("none", "key", "partition"),
                 required=False,
             ),

@@ -55,7 +55,7 @@ _ACK_WAIT_S: Final = 30.0
             "from": sdk.FROM_FIELD,
             "partitioned": sdk.Field.choice(
                 "Ordering of executions: `subject` runs executions with the same message "
-                "subject one at a time. Default: the [source order](order.md#source-order).",
+                "subject one at a time. Default: the [source order](concurrency.md#source-order).",
                 ("none", "subject"),
                 required=False,
             ),

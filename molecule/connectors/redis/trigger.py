@@ -48,7 +48,7 @@ _Entry = tuple[bytes, Sequence[bytes] | None]
             "partitioned": sdk.Field.choice(
                 "Ordering of executions: `stream` runs all executions from the stream "
                 "one at a time. To order by key, use the process's `concurrency.by` "
-                "option. Default: the [source order](order.md#source-order).",
+                "option. Default: the [source order](concurrency.md#source-order).",
                 ("none", "stream"),
                 required=False,
             ),
