@@ -79,6 +79,8 @@ class Writes:
     """The column of each row by which the target itself leaves out an older source version."""
     remembers_deletes: bool = False
     """True if the cluster must also keep those versions, because a deleted row has none."""
+    sets_values: bool = False
+    """True if a statement of an `UNKNOWN` kind evidently replaces stored values."""
 
 
 APPENDS: Final = Writes(WriteKind.APPEND)

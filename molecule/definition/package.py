@@ -17,7 +17,12 @@ import orjson
 from molecule.component.contract import Table
 from molecule.component.registry import Registry
 from molecule.config import Limits
-from molecule.definition.analysis.record_safety import guarantees, key_names, resent_requests
+from molecule.definition.analysis.record_safety import (
+    guarantees,
+    key_names,
+    resent_requests,
+    shared_keys,
+)
 from molecule.definition.imported import packaging
 from molecule.definition.imported.components import ImportedConnectors
 from molecule.definition.process import accepted_warnings, guard_steps
@@ -408,6 +413,8 @@ class _Builder:
         if not (self.is_stored or increment.is_partial):
             uses = {record.process: record.name_uses for record in increment.records.values()}
             self.findings += key_names.between(uses, uses)
+            keys = {record.process: record.key_uses for record in increment.records.values()}
+            self.findings += shared_keys.between(keys, keys)
             writes = {record.process: record.table_writes for record in increment.records.values()}
             self.findings += shared_tables.refusals(writes, writes)
         if self.deployed is None and not increment.is_partial:

@@ -18,7 +18,7 @@ from molecule.component.registry import Registry
 from molecule.component.spec import ConnectorSpec, FieldKind
 from molecule.config import Limits
 from molecule.definition import package as packages
-from molecule.definition.analysis.record_safety import guarantees, key_names
+from molecule.definition.analysis.record_safety import guarantees, key_names, shared_keys
 from molecule.definition.imported import packaging
 from molecule.definition.process import accepted_warnings
 from molecule.definition.process.model import ProcessDefinition, StepNode
@@ -169,6 +169,7 @@ def coded_warnings(package: bytes, registry: Registry, limits: Limits) -> dict[s
         "steps": steps | {"": at("", content["file"], 1, 1)},
         "writes": list(_writes(main.definition)) if main else [],
         "key_names": list(map(tuple, key_names.of_process(main.definition))) if main else [],
+        "key_uses": list(map(tuple, shared_keys.of_process(main.definition))) if main else [],
         "table_writes": [
             tuple(write)
             for write in (shared_tables.of_process(main.definition, main.root) if main else ())
@@ -184,7 +185,7 @@ def refusals(package: bytes, registry: Registry, limits: Limits) -> list[str]:
 
 
 def _writes(definition: ProcessDefinition) -> Iterator[dict[str, Any]]:
-    """Yield each step with an effect and its `once_per`, which a deployment compares."""
+    """Yield each step with an effect and its key, which a deployment compares."""
     for step in definition.declared_steps():
         if (own := step.once_per) is not None:
             yield {
@@ -194,6 +195,10 @@ def _writes(definition: ProcessDefinition) -> Iterator[dict[str, Any]]:
                 "tokens": " ".join(token.text for token in tokenize(own.key.source)),
                 "keep_ms": own.keep_ms,
             }
+        elif step.effect_key is not None and shared_keys.is_remembered(step):
+            source = step.effect_key.source.strip()
+            tokens = " ".join(token.text for token in tokenize(source))
+            yield {"step": step.path, "effect_key": source, "effect_tokens": tokens}
         elif step.effect is not Effect.PURE:
             yield {"step": step.path}
 

@@ -15,7 +15,7 @@ from molecule.definition.resources.build_results import BuildResult
 _CODES: Final = (
     "missing_once_per|shared_once_per|blocking_record|forgotten_keys|missing_source_version|"
     "overtaken_write|overwritten_variable|reversed_request|shared_effect_key|shared_prefix|"
-    "stale_record"
+    "stale_record|dropped_change"
 )
 _REFUSED: Final = re.compile(rf"(processes/\S+?\.yaml):\d+:\d+ (?:(?!\\n).)*?\[({_CODES})\]")
 _JSON_LIST: Final = '{"accept_warnings": ['

@@ -1,5 +1,6 @@
 """The `sql.execute` operation, which runs a statement that modifies data."""
 
+from dataclasses import replace
 from functools import partial
 from itertools import chain
 from typing import Final
@@ -106,7 +107,7 @@ class SqlExecute(WriteOperation, standard=True):
         self.row_mapping = config.expressions("parameters")
         self.returned_columns = returned_rows.declared_by(text)
         self._is_call = returned_rows.is_call(text)
-        self.writes = UNDECLARED
+        self.writes = replace(UNDECLARED, sets_values=keyword_checks.sets_values(text))
         self.effect = Effect.IDEMPOTENT if self._exactly_once else Effect.ONCE
 
     def prepare(self, document: Document, context: StepContext) -> Request:

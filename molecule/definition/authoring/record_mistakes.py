@@ -31,14 +31,7 @@ def warn(definition: ProcessDefinition, findings: Findings) -> None:
     if definition.trigger.capabilities.is_called:
         return  # Each caller reports the steps that it does not protect.
     findings.warnings += key_names.within(definition)
-    for step, first in shared_keys.find(definition):
-        what = (
-            f"its `effect_key` can equal that of {first.path!r}, and the step that uses a key "
-            "second writes nothing, even in a later run"
-        )
-        hint, intent = key_advice.for_shared_key(definition, step), "only one of them may write"
-        question = Question(WarningCode.SHARED_EFFECT_KEY, what, hint, intent)
-        findings.warnings += question.about(definition, step)
+    findings.warnings += shared_keys.within(definition)
     for step in steps:
         if reversing := _unnoticed_reversal(definition, step):
             what = f"if step {reversing.path} takes this request back, no later run sends it again"

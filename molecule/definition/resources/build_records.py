@@ -10,7 +10,7 @@ from typing import Final
 
 import orjson
 
-from molecule.definition.analysis.record_safety import key_names
+from molecule.definition.analysis.record_safety import key_names, shared_keys
 from molecule.definition.process.model import ProcessDefinition
 from molecule.definition.resources import shared_tables
 from molecule.definition.resources.build_results import Environment
@@ -36,6 +36,7 @@ class BuildRecord:
     warnings: Sequence[Finding]
     table_writes: Sequence[shared_tables.TableWrite] = ()
     name_uses: Sequence[key_names.NameUse] = ()
+    key_uses: Sequence[shared_keys.KeyUse] = ()
     digest: str = ""
 
     @classmethod
@@ -55,6 +56,7 @@ class BuildRecord:
             (trigger.place.line, trigger.place.column),
             warnings,
             name_uses=key_names.of_process(definition),
+            key_uses=shared_keys.of_process(definition),
         )
 
 
@@ -124,6 +126,7 @@ def decode(encoded: bytes) -> dict[str, BuildRecord]:
         fields["warnings"] = [Finding(**one) for one in fields["warnings"]]
         fields["table_writes"] = [shared_tables.TableWrite(*one) for one in fields["table_writes"]]
         fields["name_uses"] = [key_names.NameUse(*one) for one in fields["name_uses"]]
+        fields["key_uses"] = [shared_keys.KeyUse(*one) for one in fields["key_uses"]]
         records[file] = BuildRecord(**fields)
     return records
 

@@ -11,6 +11,7 @@ class WarningCode(StrEnum):
 
     # Every environment refuses these as a `Question`.
     BLOCKING_RECORD = auto()
+    DROPPED_CHANGE = auto()
     EARLY_BOOKMARK = auto()
     FORGOTTEN_KEYS = auto()
     MISSING_ONCE_PER = auto()

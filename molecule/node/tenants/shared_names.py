@@ -1,4 +1,4 @@
-"""Refuse a new version that shares a `once_per` name or replicated tables with another process.
+"""Refuse a new version that shares keys or replicated tables with another process.
 
 A build compares only its own files, and an environment also runs processes from other sources.
 """
@@ -6,7 +6,7 @@ A build compares only its own files, and an environment also runs processes from
 from collections.abc import Collection, Mapping, Sequence
 
 from molecule.cluster.state.cluster_state import ClusterState, Version
-from molecule.definition.analysis.record_safety import key_names
+from molecule.definition.analysis.record_safety import key_names, shared_keys
 from molecule.definition.analysis.record_safety.key_names import NameUse
 from molecule.definition.resources import shared_tables
 from molecule.definition.resources.shared_tables import TableWrite
@@ -30,6 +30,7 @@ async def require_own(
     staying = [one for one in state.deployed_in(environment) if one.process not in replaced]
     versions = [state.versions[one.process, one.version] for one in staying]
     errors = await _of_keys(sources, packages, versions) if versions else []
+    errors += await _of_effect_keys(sources, packages, versions) if versions else []
     errors += await _of_replications(sources, packages, versions)
     if errors:
         raise InvalidProcess(tuple(errors))
@@ -66,3 +67,22 @@ async def _of_keys(
 
 async def _uses(sources: SourceQueries, package: bytes) -> list[NameUse]:
     return [NameUse(*one) for one in (await sources.coded_warnings(package))["key_names"]]
+
+
+async def _of_effect_keys(
+    sources: SourceQueries, packages: Mapping[str, bytes], staying: Sequence[Version]
+) -> list[Finding]:
+    new = {process: one for process, one in packages.items() if b"effect_key" in one}
+    keyed = dict(new)
+    async for version in in_slices(staying if new else []):
+        if b"effect_key" in (package := await sources.package(version)):
+            keyed[version.process] = package
+    if len(keyed) == len(new):
+        return []
+    uses = {
+        process: [
+            shared_keys.KeyUse(*use) for use in (await sources.coded_warnings(one))["key_uses"]
+        ]
+        for process, one in keyed.items()
+    }
+    return list(shared_keys.between(uses, new))

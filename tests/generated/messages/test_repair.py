@@ -97,7 +97,8 @@ async def test_each_retry_of_partial_rows_ends_like_a_first_run(
 @pytest.mark.parametrize("cause", ["own key", "another execution", "redrive"])
 async def test_a_retry_keeps_a_newer_value_that_it_does_not_write_again(cause, tmp_path, database):
     await database.run("CREATE TABLE p (id integer, a integer, b integer)")
-    settings = {"exactly_once": True, "effect_key": "$string(row)"} if cause == "own key" else {}
+    keyed = {"effect_key": "$string(row)", "accept_warnings": ["dropped_change"]}
+    settings = {"exactly_once": True, **keyed} if cause == "own key" else {}
     later = {"bug": int(cause == "redrive"), "row": {"id": 1, "b": 2}}
     async with consuming(tmp_path / "node", partial_upsert(database, 0, **settings)) as node:
         first = await node.submit({"rows": [{"bug": 1, "row": {"id": 1, "a": 1, "b": 1}}, later]})

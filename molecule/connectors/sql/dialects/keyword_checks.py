@@ -5,6 +5,7 @@ step leaves nothing behind, only if statements that end a transaction are never 
 """
 
 import re
+from collections.abc import Iterator
 from typing import Any, Final
 
 from molecule.connectors.sql.dialects.base import statement_error
@@ -26,12 +27,55 @@ _TEMPORARY_TABLE: Final = re.compile(
 _SESSION_LOCK: Final = re.compile(
     r"\b(?:pg_(?:try_)?advisory_lock(?:_shared)?|GET_LOCK)\s*\(", re.IGNORECASE
 )
+_ASSIGNMENTS: Final = re.compile(
+    r"(?:(?<!CHARACTER\s)\bSET|\bDUPLICATE\s+KEY\s+UPDATE)\b", re.IGNORECASE
+)
+_AFTER_ASSIGNMENTS: Final = frozenset({"WHERE", "FROM", "RETURNING", "OUTPUT", "WHEN", ";"})
+_OPERATORS: Final = frozenset({"+", "-", "*", "/", "|", "CONCAT", "ARRAY_APPEND"})
 
 
 def changes_rows(text: SqlText) -> bool:
     """Return whether a statement is an INSERT, UPDATE, DELETE or MERGE, possibly after a WITH."""
     first = text.first_keyword
     return not _ROW_WRITES.isdisjoint(text.keywords() if first == "WITH" else [first])
+
+
+def sets_values(text: SqlText) -> bool:
+    """Return whether a statement replaces stored values, other than by adding to them."""
+    if text.first_keyword == "REPLACE" or text.bare.upper().split()[:3] == [
+        "INSERT",
+        "OR",
+        "REPLACE",
+    ]:
+        return True
+    assignments = list(_assignments(text)) if changes_rows(text) else []
+    replacing = [one for one in assignments if not _is_increment(one)]
+    # An increment may also set a constant or the time.
+    has_given_value = any(word.startswith(":") for one in replacing for word in one)
+    return has_given_value or 0 < len(replacing) == len(assignments)
+
+
+def _assignments(text: SqlText) -> Iterator[list[str]]:
+    """Yield the tokens of each `column = value`, in upper case and without the quotes of names."""
+    for clause in _ASSIGNMENTS.finditer(text.bare):
+        words, depth = list[str](), 0
+        for token in (one for one in text.tokens() if one.start >= clause.end()):
+            word = token.text.upper()
+            depth += (word in ("(", "CASE")) - (word in (")", "END"))
+            if depth < 0 or (not depth and word in _AFTER_ASSIGNMENTS):
+                break
+            if not depth and word == ",":
+                yield words
+                words = []
+            else:
+                words.append(word[1:-1] if token.kind is sql_tokens.Kind.NAME else word)
+        yield words
+
+
+def _is_increment(words: list[str]) -> bool:
+    at = words.index("=") if "=" in words else 0
+    column, value = words[at - 1] if at else "", words[at + 1 :]
+    return column in _OPERATORS or (column in value and not _OPERATORS.isdisjoint(value))
 
 
 def creates_temporary_table(text: SqlText) -> bool:

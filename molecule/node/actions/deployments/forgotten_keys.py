@@ -1,4 +1,4 @@
-"""Refuse a new version that does not recognise the records that `once_per` steps have sent."""
+"""Refuse a new version that does not recognise the records that its steps have sent by key."""
 
 from collections.abc import Iterator, Sequence
 from typing import Final, NamedTuple
@@ -14,10 +14,11 @@ from molecule.node.queries.deployed.source_files import SourceQueries
 from molecule.wire.v1 import worker_pb2 as w
 
 _SENT_AGAIN: Final = "so a record that was already sent is sent again if it comes back"
+_INTENT: Final = "no such record can come back, or its key stays the same"
 
 
 class Write(NamedTuple):
-    """A step with an effect. The other fields describe its `once_per`, and are empty without."""
+    """A step with an effect. The other fields describe its keys, and are empty without."""
 
     step: str
     name: str = ""
@@ -25,6 +26,8 @@ class Write(NamedTuple):
     tokens: str = ""
     """The key's expression without white space and comments."""
     keep_ms: int = 0
+    effect_key: str = ""
+    effect_tokens: str = ""
 
     @property
     def setting(self) -> str:
@@ -68,7 +71,7 @@ async def for_version(
     deployed = state.deployments.get(name)
     version = state.versions.get((deployed.process, deployed.version)) if deployed else None
     former = await sources.package(version) if version else b""
-    if b"once_per" not in former or former == package:
+    if (b"once_per" not in former and b"effect_key" not in former) or former == package:
         return []
     described = [await sources.coded_warnings(each) for each in (former, package)]
     before, after = ([Write(**one) for one in each["writes"]] for each in described)
@@ -83,15 +86,32 @@ async def for_version(
 
 
 def compare(before: Sequence[Write], after: Sequence[Write]) -> Iterator[tuple[str, Question]]:
-    """Yield each step that takes the place of one with `once_per`, but not its keys.
+    """Yield each step that takes the place of one with a key, but not its keys.
 
     A step that is removed without a successor sends nothing, so it needs no keys.
     """
     for old in (one for one in before if one.name):
         for new in _successors(old, before, after):
             if problem := _problem(old, new):
-                intent = "no such record can come back, or its key stays the same"
-                yield new.step, Question(WarningCode.FORGOTTEN_KEYS, *problem, intent)
+                yield new.step, Question(WarningCode.FORGOTTEN_KEYS, *problem, _INTENT)
+    for old in (one for one in before if one.effect_key):
+        for new in _with_other_effect_key(old, before, after):
+            what = (
+                f"`effect_key` changes from `{old.effect_key}` to `{new.effect_key}`, {_SENT_AGAIN}"
+            )
+            yield new.step, Question(WarningCode.FORGOTTEN_KEYS, what, "keep the key", _INTENT)
+
+
+def _with_other_effect_key(
+    old: Write, before: Sequence[Write], after: Sequence[Write]
+) -> list[Write]:
+    """Return the successors whose `effect_key` differs. Without one, `missing_once_per` applies."""
+    former_steps = {one.step for one in before}
+    successors = [one for one in after if one.step == old.step] or [
+        one for one in after if one.step not in former_steps
+    ]
+    is_kept = any(one.effect_tokens == old.effect_tokens for one in successors)
+    return [] if is_kept else [one for one in successors if one.effect_key]
 
 
 def _successors(old: Write, before: Sequence[Write], after: Sequence[Write]) -> list[Write]:

@@ -98,3 +98,29 @@ async def test_a_name_that_an_active_process_uses_for_another_target_is_refused(
         assert "`once_per: {other.pay: number}`" in finding["hint"]
     await node.api(APPLY, other(step()))
     await node.api(APPLY, other(refund.replace(KEY, f"{KEY}, accept_warnings: [shared_once_per]")))
+
+
+def inserting(**processes):
+    """Return a repository with a step and a connection for each process, all on one database."""
+    files, urls = {}, ", ".join(f"{name}: {{url: 'sqlite:///shop.db'}}" for name in ("a", "b"))
+    for name, more in processes.items():
+        insert = f"type: sql.insert, connection: {name}, table: {name}, exactly_once: true, {more}"
+        files[f"processes/{name}.yaml"] = f"molecule: 2\nprocess: {name}\nsteps: [{{{insert}}}]\n"
+    files |= {f"connections/{x}.yaml": f"connection: {x}\nconnector: sql\n" for x in ("a", "b")}
+    return {
+        "files": files | {"environments/prod.yaml": f"environment: prod\nconnections: {{{urls}}}"}
+    }
+
+
+async def test_an_effect_key_is_neither_shared_nor_changed_unnoticed(node):
+    async def refusals(**processes):
+        findings = (await node.api(APPLY, inserting(**processes), status=422))["findings"]
+        return {one["code"] for one in findings}
+
+    plain, own = "id: add, effect_key: id", "id: add, effect_key: '\"b \" & id'"
+    assert await refusals(a=plain, b=plain) == {"shared_effect_key"}
+    await node.api(APPLY, inserting(a=plain))
+    assert await refusals(b="id: add, effect_key: number") == {"shared_effect_key"}
+    await node.api(PLAN, inserting(b=f"{plain}, accept_warnings: [shared_effect_key]"))
+    assert await refusals(a=own) == await refusals(a=own.replace("add", "x")) == {"forgotten_keys"}
+    await node.api(APPLY, inserting(a=plain.replace("add", "renamed"), b=own))

@@ -117,3 +117,41 @@ QUERY = (
     "{id: each, type: sql.query, connection: db, "
     "statement: 'SELECT * FROM lines WHERE parent = :id', parameters: {id: id}}"
 )
+
+
+UPSERT = "type: sql.upsert, table: t, match: id"
+LINE = "type: sql.insert, table: lines"
+
+
+def statement(sql):
+    return f"type: sql.execute, statement: '{sql}', parameters: {{n: n}}, exactly_once: true"
+
+
+@pytest.mark.parametrize(
+    ("kind", "drops"),
+    [
+        (statement("UPDATE t SET n = :n"), True),
+        (statement("UPDATE t SET paid = true WHERE id = :n"), True),
+        (statement("UPDATE t SET n = coalesce(:n, n)"), True),
+        (statement("UPDATE t SET version = version + 1, n = :n"), True),
+        (
+            statement("INSERT INTO t VALUES (1, :n) ON CONFLICT (id) DO UPDATE SET n = excluded.n"),
+            True,
+        ),
+        (statement("INSERT INTO t VALUES (1, :n) ON DUPLICATE KEY UPDATE n = VALUES(n)"), True),
+        (statement("REPLACE INTO t VALUES (:n)"), True),
+        (f"{ONCE_ONLY}, write_kind: overwrite", True),
+        ("type: sql.upsert, table: t, match: id, exactly_once: true", True),
+        ("type: transaction, steps: [{id: u, type: sql.upsert, table: t, match: id}]", True),
+        (statement('UPDATE t SET "n" = coalesce(t.n, 0) - :n, at = now() WHERE id = :n'), False),
+        (statement("UPDATE t SET n += :n"), False),
+        (statement("INSERT INTO t SELECT :n FROM s FOR UPDATE"), False),
+        (
+            f"type: transaction, steps: [{{id: u, {UPSERT}}}, {{id: i, {LINE}}}]",
+            False,
+        ),
+    ],
+)
+def test_a_key_on_a_step_that_overwrites_is_refused(kind, drops):
+    assert codes(MANUAL, keyed("a", "id", kind)) == ["dropped_change"] * drops
+    assert codes(MANUAL, keyed("a", "event", kind, "accept_warnings: [dropped_change]")) == []
