@@ -59,7 +59,7 @@ class Statement:
         """Return a generated query, which has no parameters or semicolon to look for."""
         made = cls.__new__(cls)
         made.summary, made.problem, made.dialect, made.is_select = "", "", dialect, True
-        return made._joined(query, [])  # noqa: SLF001
+        return made.joined(query, [])
 
     def _split(self, text: SqlText) -> None:
         self.source, self.dialect = text.source, text.dialect
@@ -76,7 +76,7 @@ class Statement:
         ]
         """The name of each placeholder, and the SQL between it and the next."""
 
-    def _joined(self, head: str, placeholders: list[tuple[str, str]]) -> Statement:
+    def joined(self, head: str, placeholders: list[tuple[str, str]]) -> Statement:
         """Return a copy that consists of these parts, without tokenizing them again."""
         other = copy.copy(self)
         other.head, other.placeholders, other._dialects = head, placeholders, {}  # noqa: SLF001
@@ -137,7 +137,7 @@ class Statement:
                 (branch_name(index, name), following) for name, following in branch.placeholders
             )
             values.update({branch_name(index, name): value for name, value in key.items()})
-        union = self._joined(head, parts)
+        union = self.joined(head, parts)
         union.is_select, union.branches = True, (self, keys)
         return union, values
 
@@ -146,7 +146,7 @@ class Statement:
         names = [name for name, _ in self.placeholders]
         pieces = [before + self.head, *(following for _, following in self.placeholders)]
         pieces[-1] = pieces[-1].removesuffix(self.source[len(self.body) :]) + after
-        other = self._joined(pieces[0], list(zip(names, pieces[1:], strict=True)))
+        other = self.joined(pieces[0], list(zip(names, pieces[1:], strict=True)))
         other.is_select = self.is_select or _SELECT.match(before) is not None
         return other
 
@@ -159,7 +159,7 @@ class Statement:
         return self._read(sql_tokens.read(source, self.dialect))
 
     def _read(self, text: SqlText) -> Statement:
-        other = self._joined("", [])
+        other = self.joined("", [])
         other._split(text)  # noqa: SLF001
         return other
 

@@ -14,7 +14,7 @@ from molecule.component.replacements import IF_INCOMPLETE, IF_INCOMPLETE_FIELD
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.writes import UNDECLARED
 from molecule.connector_base.sql.statement import Statement
-from molecule.connectors.sql import returned_rows, table_rules, time_rules
+from molecule.connectors.sql import returned_rows, selected_inserts, table_rules, time_rules
 from molecule.connectors.sql.bulk.fitting import TableWrite
 from molecule.connectors.sql.bulk.table_writer import Refusals
 from molecule.connectors.sql.bulk.target_table import TargetTable
@@ -146,11 +146,21 @@ class SqlExecute(WriteOperation, standard=True):
     async def _apply(self, write: TableWrite, rows: Rows) -> None:
         await self._watch_settings(write, rows)
         async with own_temporary_tables(write.writer, len(rows)):
-            await write.writer.execute(self._sent(write), rows)
+            if insert := await self._checked_insert(write):
+                await selected_inserts.execute(write.writer, self._sent(write), insert, rows)
+            else:
+                await write.writer.execute(self._sent(write), rows)
+
+    async def _checked_insert(self, write: TableWrite) -> selected_inserts.SelectedInsert | None:
+        if self._table_rules == "trust":
+            return None
+        return await selected_inserts.needs_check(write.writer, self._sent(write))
 
     async def _find_refused(
         self, write: TableWrite, rows: Rows, _cause: StepError, /
     ) -> Refusals | None:
+        if await self._checked_insert(write):
+            return None
         await self._watch_settings(write, rows)
         async with own_temporary_tables(write.writer, len(rows)):
             return await write.writer.find_refused_executions(self._sent(write), rows)

@@ -38,6 +38,7 @@ async def client(server):
 
 async def load(server, *steps):
     listed = [{"id": f"s{at}", "connection": "db", **one} for at, one in enumerate(steps)]
+    listed = [{name: value for name, value in one.items() if value is not None} for one in listed]
     connections = {"db": ("sql", server.settings())}
     return await Load(f"steps: {json.dumps(listed)}", connections, limits=Limits()).outcome()
 
@@ -66,6 +67,10 @@ async def load(server, *steps):
         ("coalesce(:a, :b)", {"a": 7, "b": "none"}, "7"),
         ("(SELECT id FROM t WHERE code = :a)", {"a": 10}, 1),
         ("(SELECT greatest(:a, :b) FROM t WHERE code = :c)", {**PAIR, "c": 10}, 10),
+        ("(SELECT greatest(:a, :b) FROM t WHERE code = :a)", PAIR, 10),
+        ("(SELECT greatest(:a, :b) FROM t WHERE code IN (:a, :b))", {"a": 10, "b": "9"}, "10"),
+        ("(SELECT id FROM t WHERE code = :a OR id = :a)", {"a": 2}, 2),
+        ("(SELECT :a > :b FROM t WHERE :a IS NULL OR code = :a)", PAIR, True),
     ],
 )
 async def test_a_number_is_text_only_where_it_must_be(client, selected, values, expected):
@@ -106,6 +111,26 @@ async def test_the_numbers_of_a_query_stay_numbers(client, server, count, kind, 
         steps.append({"type": "sql.insert", "table": "copied", "values": {"v": "v"}})
     assert not (await load(server, {"type": "sql.query", "statement": read}, *steps)).error
     assert await server.run("SELECT v, count(*) FROM copied GROUP BY v") == [[(a, count)]]
+
+
+@pytest.mark.parametrize("kind", ["lookup", "execute"])
+@pytest.mark.parametrize("where", ["", "WHERE lower(:a) <> 'none'", "WHERE 'z' NOT LIKE :a"])
+async def test_no_document_changes_the_types_of_another(client, server, kind, where):
+    odd = [("x", 9, "x"), ("10", "9", "9"), (10, "y", "y"), (10, "9", "10"), (10, 8, "10")]
+    given = [(10, 9, "10")] * 20 + odd * 2
+    statement = f"SELECT greatest(:a, :b)::text AS v {where}"
+    if kind == "execute":
+        statement = f"INSERT INTO copied {statement}"
+    listed = json.dumps([{"a": a, "b": b} for a, b, _ in given])
+    steps = [
+        {"type": "sql.query", "statement": f"SELECT CAST('{listed}' AS json) AS list"},
+        {"type": "split", "path": "list", "connection": None},
+        {"type": f"sql.{kind}", "statement": statement, "parameters": {"a": "a", "b": "b"}},
+    ]
+    if kind == "lookup":
+        steps.append({"type": "sql.insert", "table": "copied", "values": {"v": "v"}})
+    assert not (await load(server, *steps)).error
+    assert await server.run("SELECT v FROM copied") == [[(v,) for *_, v in given]]
 
 
 @pytest.mark.parametrize("condition", ["code = :k", "code LIKE :k"])
@@ -191,3 +216,17 @@ async def test_a_stream_compares_columns_of_one_name(client, server, count, othe
         outcome = await load(server, {"type": "sql.query", "statement": read}, write)
         assert ("rename them with `AS`" in (outcome.error or "")) == is_refused
     assert await server.run("SELECT count(DISTINCT v) FROM copied") == [[(count,)]]
+
+
+async def test_a_word_fails_only_its_own_sum(client, server):
+    listed = json.dumps([{"a": a} for a in (*range(20), "x", 1.5)])
+    statement = "INSERT INTO copied SELECT :a + :b"
+    execute = {"statement": statement, "parameters": {"a": "a", "b": "1"}}
+    outcome = await load(
+        server,
+        {"type": "sql.query", "statement": f"SELECT CAST('{listed}' AS json) AS list"},
+        {"type": "split", "path": "list", "connection": None},
+        {"type": "sql.execute", "on_error": "dead_letter", **execute},
+    )
+    assert len(outcome.dead_letters) == 1
+    assert await server.run("SELECT v FROM copied") == [[(str(v),) for v in (*range(1, 21), 2.5)]]

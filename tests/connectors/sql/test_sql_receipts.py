@@ -247,3 +247,31 @@ async def test_a_trace_shows_the_rows_that_a_statement_has_changed(target, monke
     traced = zip(expected, records.outcomes(expected, run), strict=True)
     assert [n for n, outcome in traced if outcome not in (expected[n], vague)] == []
     assert records.totals(run)["delivered"] == len(changed)
+
+
+@only("postgres", "sqlite")
+@pytest.mark.parametrize(
+    "statement",
+    [
+        "INSERT INTO t (id, n) SELECT :id, :n WHERE :id <> 1",
+        "INSERT INTO t (id, n) SELECT :id, :n WHERE :id <> 1 RETURNING id;",
+        "WITH s AS (SELECT :id AS id) INSERT INTO t (id, n) SELECT id, :n FROM s WHERE id <> 1",
+        "INSERT INTO t (id, n) SELECT :id, :n WHERE :id <> 1 UNION SELECT 9, 1 WHERE :id = 3",
+    ],
+)
+async def test_a_selected_row_that_is_discarded_fails_its_document(target, statement):
+    await discard(target, "INSERT", "NEW.id = 3")
+    config = f"{EXECUTE % statement}, on_error: dead_letter"
+    outcome = await target.load(config, rows(range(6))).outcome()
+    assert (len(outcome.dead_letters), await target.ids()) == (1, [0, 2, 4, 5])
+    assert not (await target.load(config + TRUST, rows([3])).outcome()).dead_letters
+
+
+@only("postgres", "sqlite")
+async def test_a_query_that_finds_nothing_has_no_discarded_row(target):
+    await target.run("ALTER TABLE t ADD COLUMN day date")
+    await discard(target, "INSERT", "NEW.id = 3")
+    select = "SELECT :id, :n WHERE NOT EXISTS (SELECT 1 FROM t WHERE day = :n)"
+    config = EXECUTE % f"INSERT INTO t (id, day) {select}"
+    outcome = await target.load(config, rows([1, 2, 3], "2026-11-23")).outcome()
+    assert (outcome.state, await target.ids()) == ("COMPLETED", [1])

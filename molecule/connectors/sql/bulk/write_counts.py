@@ -3,7 +3,7 @@
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass, field
-from itertools import compress
+from itertools import compress, takewhile
 from typing import TYPE_CHECKING, Final
 
 from molecule.component.contract import Receipt
@@ -102,4 +102,11 @@ def written_table(text: SqlText) -> str | None:
 
 def always_inserts(text: SqlText) -> bool:
     """Return whether a statement is an INSERT without any condition."""
-    return text.first_keyword == "INSERT" and _CONDITIONS.isdisjoint(text.keywords())
+    if text.first_keyword != "INSERT":
+        return False
+    conditions = _CONDITIONS.intersection(text.keywords())
+    if conditions == {"SELECT"}:
+        # A subquery among the values is no condition.
+        first = set(takewhile("SELECT".__ne__, text.keywords()))
+        return "VALUES" in first and "WITH" not in first
+    return not conditions

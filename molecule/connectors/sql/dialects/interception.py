@@ -23,6 +23,7 @@ class Interception(NamedTuple):
     overrides_identity: bool = False
     """Set by a writer whose values must replace those of an identity that is GENERATED ALWAYS."""
     may_skip_deletes: bool = False
+    may_skip_inserts: bool = False
 
     @classmethod
     def of(cls, connection: "AsyncConnection", table: str) -> "Interception":

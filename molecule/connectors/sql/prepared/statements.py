@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from molecule.component.contract import CallContext
 from molecule.connector_base.sql.statement import Statement
 from molecule.connector_base.support.pools import callers
-from molecule.connectors.sql import table_rules
+from molecule.connectors.sql import selected_inserts, table_rules
 from molecule.connectors.sql.bulk import effect_ledger
 from molecule.connectors.sql.bulk.postgresql import description
 from molecule.connectors.sql.bulk.postgresql.writes import WITHOUT_RESULT
@@ -175,8 +175,8 @@ class _Query:
     def _parameter_rows(self) -> Sequence[Mapping[str, Any]]:
         return [self.values]
 
-    def _sql(self, parameters: _Types) -> str:
-        return _cast_sql(self.statement, parameters)
+    def _sql(self, parameters: ParameterTypes) -> str:
+        return _cast_sql(parameters.applied(self.statement), parameters)
 
     def _arguments(self, parameters: ParameterTypes) -> Sequence[str | None] | None:
         is_widened = widened(self.statement, parameters, [self.values])
@@ -232,7 +232,7 @@ class _Query:
         parameters = await dialect.parameter_types(connection, self.statement, own)
         parameters |= widened(self.statement, parameters, [self.values])
         texts = [parameter_text(name, self.values[name], one) for name, one in parameters.items()]
-        sql = _LIMITED.format(sql=_cast_sql(self.statement, parameters), limit=self.limit + 1)
+        sql = _LIMITED.format(sql=self._sql(parameters), limit=self.limit + 1)
         driver = (await connection.get_raw_connection()).driver_connection
         prepared, modifiers = await description.prepare(driver, sql)
         columns, fetched = prepared.get_attributes(), await prepared.fetch(*texts)
@@ -270,7 +270,7 @@ class _JoinedQuery(_Query):
     def _parameter_rows(self) -> Sequence[Mapping[str, Any]]:
         return self.keys
 
-    def _sql(self, parameters: _Types) -> str:
+    def _sql(self, parameters: ParameterTypes) -> str:
         joined, _ = lateral_join(self.statement, parameters, (), self.column)
         return _cast_sql(joined, dict.fromkeys(parameters, TEXT))
 
@@ -306,10 +306,12 @@ class _Write:
             return None
         own = own_types([self.values], self.values)
         parameters = await session.dialect.parameter_types(session.connection, self.statement, own)
-        sql = _cast_sql(self.statement, parameters)
+        sql = _cast_sql(parameters.applied(self.statement), parameters)
         await session.dialect.read_columns(session.connection, table)
         interception = Interception.of(session.connection, table)
         if interception.has_rules or any(type_.has_fields for type_ in parameters.values()):
+            return None
+        if interception.may_skip_inserts and selected_inserts.parse(self.statement.text):
             return None
         is_current = current_check(len(parameters) + 1)
         prepared = await session.driver.prepare(_WRITE.format(is_current=is_current, sql=sql))

@@ -27,7 +27,6 @@ from molecule.connectors.sql.bulk.write_counts import written_table
 from molecule.connectors.sql.dialects.base import missing_table, no_returned_row, split_table_name
 from molecule.connectors.sql.dialects.postgresql.catalog_types import NO_MODIFIER, PostgresqlType
 from molecule.connectors.sql.dialects.postgresql.dialect import Postgresql
-from molecule.connectors.sql.dialects.postgresql.number_parameters import column_types
 from molecule.connectors.sql.dialects.postgresql.parameters import parameter_text, quoted_name
 from molecule.connectors.sql.dialects.postgresql.pipeline import Query, pipeline_of
 from molecule.connectors.sql.dialects.postgresql.values import (
@@ -315,13 +314,18 @@ class PostgresqlWriter(TableWriter):
 
     async def _execute_many(self, statement: Statement, rows: Rows) -> None:
         """Run a statement for each row of parameters, without waiting for each result."""
-        types, texts = await self._parameters(statement, rows)
+        types = await self.dialect.batch_types(self.connection, statement, rows.columns or {})
+        if types is None:
+            await self._execute_each(statement, rows)
+            return
+        texts = await self._parameters(types, rows)
         casts = {
             name: f"CAST(CAST(${number} AS text) AS {types[name].cast_target})"
             for number, name in enumerate(texts.columns, 1)
         }
         driver = await self.driver()
-        prepared = await driver.prepare(statement.substitute(casts.__getitem__), name="")
+        sql = types.applied(statement).substitute(casts.__getitem__)
+        prepared = await driver.prepare(sql, name="")
         values = texts.tuples() if casts else [()] * len(rows)
         self.counts.returned = tuple(column.name for column in prepared.get_attributes())
         if written_table(statement.text) is None:
@@ -356,10 +360,11 @@ class PostgresqlWriter(TableWriter):
 
     async def find_refused_executions(self, statement: Statement, rows: Rows, /) -> Refusals | None:
         """Return the rows for which `execute` fails."""
-        types, texts = await self._parameters(statement, rows)
+        types = await self.dialect.batch_types(self.connection, statement, rows.columns or {})
         if not types:
             return None
-        sent = Statements("", types, texts)
+        sent = Statements("", types, await self._parameters(types, rows))
+        statement = types.applied(statement)
         if WITHOUT_RESULT.match(statement.text.bare):
             body = statement.trimmed().substitute(sent.casts.__getitem__)
             body += f"\n;{loops.COUNT}"
@@ -424,11 +429,8 @@ class PostgresqlWriter(TableWriter):
             indexes.update(at for at, value in enumerate(column.values) if value in invalid)
         return sorted(indexes)
 
-    async def _parameters(
-        self, statement: Statement, rows: Rows
-    ) -> tuple[Mapping[str, PostgresqlType], TableRows]:
-        own, refused = column_types(rows.columns or {}), Refusals()
-        types = await self.dialect.parameter_types(self.connection, statement, own)
+    async def _parameters(self, types: Mapping[str, PostgresqlType], rows: Rows) -> TableRows:
+        refused = Refusals()
 
         def convert(name: str, column: Column) -> Column:
             if column.kind is Kind.TEXT and takes_as_written(column, types[name]):
@@ -441,7 +443,7 @@ class PostgresqlWriter(TableWriter):
         texts = await tables.computed(len(rows), partial(given.converted, convert))
         if refused:
             raise refuse_rows(refused)
-        return types, texts
+        return texts
 
     async def _write_loop(
         self, rows: TableRows, match: Sequence[str], traits: _Traits

@@ -30,12 +30,17 @@ from molecule.connectors.sql.dialects.postgresql import parameters as postgresql
 from molecule.connectors.sql.dialects.postgresql import pooled_settings, procedure_calls
 from molecule.connectors.sql.dialects.postgresql import results as postgresql_results
 from molecule.connectors.sql.dialects.postgresql.catalog_types import PostgresqlType, TypeCatalog
-from molecule.connectors.sql.dialects.postgresql.number_parameters import OwnTypes, own_types
+from molecule.connectors.sql.dialects.postgresql.number_parameters import (
+    OwnTypes,
+    column_types,
+    differing_types,
+)
 from molecule.connectors.sql.dialects.postgresql.pipeline import Query, Result, pipeline_of
 from molecule.connectors.sql.dialects.postgresql.values import as_text
 from molecule.connectors.sql.dialects.routine_results import RoutineResults
 from molecule.connectors.sql.dialects.server import ServerDialect
 from molecule.data.rows import json_nulls
+from molecule.data.rows.columns import Column
 from molecule.model.effect import Blame, ErrorClass
 from molecule.model.errors import StepError
 from molecule.model.settings.outbound_list import Destination
@@ -51,6 +56,16 @@ _IDLE_TIMEOUT_MS: Final = 10_000
 """How long a transaction may be idle before the server aborts it."""
 _UPDATE_TRIGGER: Final = "EXISTS (SELECT FROM pg_trigger WHERE tgrelid = {}.oid AND tgtype&19 = 19)"
 """Whether a table has a trigger BEFORE UPDATE FOR EACH ROW."""
+_SKIPS_INSERTS: Final = """
+    EXISTS (SELECT FROM pg_rewrite WHERE ev_class = t.oid AND ev_type = '3' AND is_instead)
+    OR EXISTS (
+        SELECT FROM pg_trigger JOIN pg_proc p ON p.oid = tgfoid
+        WHERE tgtype&5 = 5 AND tgtype&66 <> 0
+            AND tgrelid IN (SELECT t.oid UNION SELECT relid FROM pg_partition_tree(t.oid))
+            AND (prosrc !~* 'return +new *;' OR prosrc ~* 'return(?! +new *;)')
+    )
+"""
+"""Whether a rule replaces inserts, or a trigger may return something other than the new row."""
 _COLUMNS: Final = f"""
     SELECT attname, atttypid, atttypmod, (
         SELECT to_json(ARRAY[
@@ -60,7 +75,8 @@ _COLUMNS: Final = f"""
             ),
             relkind = 'r' AND relhassubclass,
             EXISTS (SELECT FROM pg_rewrite WHERE ev_class = t.oid AND ev_type <> '1'),
-            has_table_privilege(t.oid, 'SELECT')
+            has_table_privilege(t.oid, 'SELECT'),
+            {_SKIPS_INSERTS}
         ]) FROM pg_class t WHERE t.oid = to_regclass($1)
             AND (relhastriggers OR relhasrules OR relrowsecurity OR relhassubclass)
     ) FROM pg_attribute
@@ -305,13 +321,14 @@ class Postgresql(ServerDialect):
         rows = await pipeline_of(connection).read(_columns_query(table))
         found = Interception()
         if rows and rows[0][-1]:
-            may_skip, has_children, has_rules, is_readable = rows[0][-1]
+            may_skip, has_children, has_rules, is_readable, skips_inserts = rows[0][-1]
             found = Interception(
                 may_skip_updates=may_skip,
                 hides_counts=has_children,
                 has_rules=has_rules,
                 is_readable=is_readable,
                 may_skip_deletes=True,
+                may_skip_inserts=skips_inserts,
             )
         found.remember(connection, table)
         return {
@@ -333,6 +350,18 @@ class Postgresql(ServerDialect):
     ) -> postgresql_parameters.ParameterTypes:
         """Return the type of each parameter, given the types of its values."""
         return await postgresql_parameters.parameter_types(connection, self._types, statement, own)
+
+    async def batch_types(
+        self, connection: "AsyncConnection", statement: Statement, columns: Mapping[str, Column]
+    ) -> postgresql_parameters.ParameterTypes | None:
+        """Return the types of a batch's parameters, or None if a row alone would get others."""
+        own = column_types(columns)
+        types = await self.parameter_types(connection, statement, own)
+        kinds = differing_types({name: columns[name] for name in types.suited})
+        hold = await postgresql_parameters.hold_for_each(
+            connection, self._types, statement, own, types=types, kinds=kinds
+        )
+        return types if hold else None
 
     async def sized_types(
         self, connection: "AsyncConnection", attributes: Sequence[Any], modifiers: Sequence[int]
@@ -363,14 +392,7 @@ class Postgresql(ServerDialect):
         /,
     ) -> tuple[Statement, Mapping[str, Any]]:
         """Return a query that is planned once and runs for each key, and its values."""
-        types = await self.parameter_types(connection, statement, own_types(keys, keys[0]))
-        if mixed := types.mixed(keys):
-            for key in {tuple(type(key[name]) for name in mixed): key for key in keys}.values():
-                if (
-                    await self.parameter_types(connection, statement, own_types([key], key))
-                    != types
-                ):
-                    raise statement_error("the keys of a join must have the same types")
+        types = await postgresql_parameters.shared_types(connection, self._types, statement, keys)
         types |= postgresql_parameters.widened(statement, types, keys)
         return postgresql_parameters.lateral_join(statement, types, keys, column)
 

@@ -18,6 +18,8 @@ from molecule.model.types.exact_number import ExactNumber
 from molecule.model.types.field_types import is_decimal
 
 _TEXT_OID: Final = 25
+_STRINGS: Final = frozenset({_TEXT_OID, 1042, 1043})
+"""The OIDs of `text`, `char` and `varchar`."""
 _NUMERAL: Final = re.compile(r"-?(?:0|[1-9][0-9]*)(?:\.[0-9]+)?")
 _CHOICES_MAX: Final = 1_000
 _TYPE_STATES: Final = frozenset({"42P18", "42P08", "42725", "42883", "42804"})
@@ -54,6 +56,31 @@ def own_types(rows: Sequence[Mapping[str, Any]], names: Iterable[str]) -> OwnTyp
     return {name: own for name, own in found.items() if own is not None}
 
 
+def differing_types(columns: Mapping[str, Column]) -> list[OwnTypes]:
+    """Return the types of each kind of row, or nothing if all rows agree or none has a number."""
+    if not any(map(_may_have_numbers, columns.values())):
+        return []
+    kinds = {name: _of_cells(column) for name, column in columns.items()}
+    distinct = [set(one) for one in kinds.values()]
+    if all(len(one) < 2 for one in distinct) or all(map(_CANDIDATES.keys().isdisjoint, distinct)):
+        return []
+    return [
+        {name: own for name, own in zip(kinds, row, strict=True) if own is not None}
+        for row in dict.fromkeys(zip(*kinds.values(), strict=True))
+    ]
+
+
+def _may_have_numbers(column: Column) -> bool:
+    return column.kind is not Kind.TEXT or is_decimal(column.declared)
+
+
+def _of_cells(column: Column) -> list[OwnType | None]:
+    if column.kind is not Kind.ANY and _may_have_numbers(column):
+        own = _of_column(column)
+        return [None if value is None else own for value in column.values]
+    return [None if value is None else _of_value(value) for value in column.values]
+
+
 def column_types(columns: Mapping[str, Column]) -> OwnTypes:
     """Like `own_types`, for a batch."""
     found = {name: _of_column(column) for name, column in columns.items()}
@@ -63,6 +90,11 @@ def column_types(columns: Mapping[str, Column]) -> OwnTypes:
 def has_numbers(own: OwnTypes) -> bool:
     """Return whether any parameter is a number or a boolean."""
     return not _CANDIDATES.keys().isdisjoint(own.values())
+
+
+def is_about_types(error: Exception) -> bool:
+    """Return whether other types of its parameters may make a rejected statement valid."""
+    return getattr(error, "sqlstate", None) in _TYPE_STATES
 
 
 def _of_column(column: Column) -> OwnType | None:
@@ -113,6 +145,12 @@ class Choice:
     casts: _Casts
     strings: Collection[str] = ()
     """The parameters whose type depends on whether their strings spell numbers."""
+
+    def has_number_as_text(self, own: OwnTypes) -> bool:
+        """Return whether a number or a boolean would arrive as a string."""
+        return any(
+            own.get(name) in _CANDIDATES for name in self.oids if self.oids[name] in _STRINGS
+        )
 
     def suited_types(self, own: OwnTypes) -> dict[str, set[OwnType]]:
         """Return the kinds of values for which the choice holds, for parameters that it limits."""
@@ -196,7 +234,7 @@ async def _instead_of_text(trials: Trials, numbers: OwnTypes, inferred: _Oids) -
 
 async def _repaired(trials: Trials, numbers: OwnTypes, error: Exception) -> Choice:
     """Type the numbers of a statement such as `SELECT :a + :b`, or raise its error."""
-    if getattr(error, "sqlstate", None) not in _TYPE_STATES:
+    if not is_about_types(error):
         raise error
     every = {name: _CANDIDATES[own][0] for name, own in numbers.items()}
     for casts in filter(None, (every, *(_without(every, name) for name in every))):

@@ -6,8 +6,8 @@ number from becoming text.
 """
 
 import re
+from collections import Counter
 from collections.abc import Mapping, Sequence
-from types import NoneType
 from typing import TYPE_CHECKING, Any, Final
 
 import orjson
@@ -28,12 +28,15 @@ from molecule.connectors.sql.dialects.postgresql.number_parameters import (
     OwnType,
     OwnTypes,
     Trials,
+    differing_types,
     has_numbers,
+    is_about_types,
     own_types,
 )
 from molecule.connectors.sql.dialects.postgresql.pipeline import Query, Result, pipeline_of
 from molecule.connectors.sql.dialects.postgresql.values import as_text
 from molecule.connectors.sql.dialects.routine_results import RoutineCall, RoutineResults
+from molecule.data.rows.columns import Column
 from molecule.expression.expression import data_error
 from molecule.model.errors import StepError
 from molecule.model.runtime.failures.failure_causes import FailureCause
@@ -54,6 +57,7 @@ _ROUTINE: Final = """
 _NULL_TEST: Final = re.compile(r"\s+IS\s+(?:NOT\s+)?NULL\b", re.IGNORECASE)
 _COMPARISON: Final = re.compile(r"[\w\s\")](?:[<>!]?=|<>?|>)\s*\Z")
 _INTEGER_BOUNDS: Final = {"int2": 2**15, "int4": 2**31}
+_KINDS_OF_ROWS_MAX: Final = 16
 _BIGINT: Final = PostgresqlType("int8", "bigint", "pg_catalog.int8")
 
 
@@ -61,20 +65,37 @@ class ParameterTypes(dict[str, PostgresqlType]):
     """The type of each parameter of a statement."""
 
     def __init__(
-        self, types: Mapping[str, PostgresqlType], suited: Mapping[str, set[OwnType]]
+        self,
+        types: Mapping[str, PostgresqlType],
+        suited: Mapping[str, set[OwnType]],
+        uses: Sequence[PostgresqlType | None] = (),
     ) -> None:
         super().__init__(types)
-        self._suited = suited
+        self.suited = suited
+        """The kinds of values for which the types hold, if a parameter's values decide."""
+        self.uses = uses
+        """The type of each placeholder that differs from its parameter, which is then text."""
+
+    def applied(self, statement: Statement) -> Statement:
+        """Return a statement, or a union of it, with a cast at each placeholder of `uses`."""
+        if not self.uses:
+            return statement
+        statement = statement.trimmed()
+        names = [name for name, _ in statement.placeholders]
+        pieces = [statement.head, *(following for _, following in statement.placeholders)]
+        for at in range(len(names)):
+            if type_ := self.uses[at % len(self.uses)]:
+                pieces[at] += "CAST("
+                pieces[at + 1] = f" AS {type_.cast_target}){pieces[at + 1]}"
+        return statement.joined(pieces[0], list(zip(names, pieces[1:], strict=True)))
 
     def suits(self, rows: Sequence[Mapping[str, Any]]) -> bool:
         """Return whether the types also hold for these values."""
-        return all(own in self._suited[name] for name, own in own_types(rows, self._suited).items())
+        return all(own in self.suited[name] for name, own in own_types(rows, self.suited).items())
 
-    def mixed(self, rows: Sequence[Mapping[str, Any]]) -> list[str]:
-        """Return the parameters for which some rows alone might get another type."""
-        return [
-            name for name in self._suited if len({type(row[name]) for row in rows} - {NoneType}) > 1
-        ]
+    def mixed(self, rows: Sequence[Mapping[str, Any]]) -> list[OwnTypes]:
+        """Return the kinds of rows that alone might get other types."""
+        return differing_types({name: Column([row[name] for row in rows]) for name in self.suited})
 
 
 async def run_statement(
@@ -89,11 +110,12 @@ async def run_statement(
 
     # The branches of a union have the same types, so one of them is enough to find these.
     described, rows = statement.branches or (statement, [values])
-    shared = await parameter_types(connection, catalog, described, own_types(rows, rows[0]))
+    shared = await shared_types(connection, catalog, described, rows)
     types = dict(shared)
     if statement.branches:
         types = {branch_name(at, name): shared[name] for at in range(len(rows)) for name in shared}
     types |= widened(statement, types, [values])
+    statement = shared.applied(statement)
     texts = {name: parameter_text(name, values[name], type_) for name, type_ in types.items()}
     sink = first_rows.sink_of(connection)
     if sink is not None and statement.is_select:
@@ -154,15 +176,17 @@ async def call(
 
 def lateral_join(
     statement: Statement,
-    types: Mapping[str, PostgresqlType],
+    types: ParameterTypes,
     keys: Sequence[Mapping[str, Any]],
     column: str,
 ) -> tuple[Statement, dict[str, str]]:
     """Return a query with the rows of each key and its index as `column`, and its values."""
     aliases = {name: f'"molecule key {number}"' for number, name in enumerate(types)}
     elements = (f"json_array_elements_text(CAST(:{name} AS json))" for name in types)
-    query = statement.trimmed().substitute(
-        lambda name: f"CAST({aliases[name]} AS {types[name].cast_target})"
+    query = (
+        types.applied(statement)
+        .trimmed()
+        .substitute(lambda name: f"CAST({aliases[name]} AS {types[name].cast_target})")
     )
     # OFFSET keeps the plan, and with it the order of the rows, that a single key has.
     sql = (
@@ -192,6 +216,48 @@ def quoted_name(name: str) -> str:
     return ".".join('"' + part.replace('"', '""') + '"' for part in name.split("."))
 
 
+async def shared_types(
+    connection: "AsyncConnection",
+    catalog: TypeCatalog,
+    statement: Statement,
+    rows: Sequence[Mapping[str, Any]],
+) -> ParameterTypes:
+    """Return the types that each of the rows would get alone. Raises `StepError` if they differ."""
+    own = own_types(rows, rows[0])
+    types = await parameter_types(connection, catalog, statement, own)
+    kinds = types.mixed(rows) if len(rows) > 1 else []
+    if not await hold_for_each(connection, catalog, statement, own, types=types, kinds=kinds):
+        raise statement_error("the keys of one query must have the same types")
+    return types
+
+
+async def hold_for_each(
+    connection: "AsyncConnection",
+    catalog: TypeCatalog,
+    statement: Statement,
+    own: OwnTypes,
+    *,
+    types: ParameterTypes,
+    kinds: Sequence[OwnTypes],
+) -> bool:
+    """Return whether the `types` of several rows are those of each kind of row alone."""
+    if len(kinds) > _KINDS_OF_ROWS_MAX:
+        return False
+    fixed = {name: one for name, one in own.items() if name not in types.suited}
+    for kind in kinds:
+        try:
+            alone = await parameter_types(connection, catalog, statement, {**fixed, **kind})
+        except Exception as error:
+            if not (is_about_types(error) and has_numbers({**fixed, **kind})):
+                raise  # Only the trials for numbers keep the transaction usable.
+            return False
+        # A null has the same meaning in any type.
+        names = (name for name in types if name in kind or name in fixed)
+        if alone.uses != types.uses or any(alone[name] != types[name] for name in names):
+            return False
+    return True
+
+
 async def parameter_types(
     connection: "AsyncConnection", catalog: TypeCatalog, statement: Statement, own: OwnTypes
 ) -> ParameterTypes:
@@ -208,7 +274,18 @@ async def parameter_types(
     own = {name: own[name] for name in positions if name in own}
     if has_numbers(own):
         trials = Trials(pipeline, positions, lambda casts: _numbered(statement, casts)[0])
-        choice = await catalog.choices.choose(trials, own)
+        try:
+            choice = await catalog.choices.choose(trials, own)
+        except Exception as error:
+            if is_about_types(error) and (
+                found := await _by_use(connection, catalog, statement, own)
+            ):
+                return found
+            raise
+        if choice.has_number_as_text(own) and (
+            found := await _by_use(connection, catalog, statement, own)
+        ):
+            return found
     else:
         driver: Any = (await connection.get_raw_connection()).driver_connection
         prepared = await driver.prepare(sql, name="")
@@ -219,6 +296,36 @@ async def parameter_types(
     for name, oid in choice.oids.items():
         types[name] = await catalog.describe(connection, oid)
     return ParameterTypes(types, choice.suited_types(own))
+
+
+async def _by_use(
+    connection: "AsyncConnection", catalog: TypeCatalog, statement: Statement, own: OwnTypes
+) -> ParameterTypes | None:
+    """Type each use of a repeated placeholder by itself, or return None if none can differ.
+
+    The uses still share one parameter, because `GROUP BY` must find the expression that it repeats.
+    """
+    counts = Counter(name for name, _ in statement.placeholders)
+    repeated = {name for name in counts if counts[name] > 1 and own.get(name) is not OwnType.OTHER}
+    if not repeated:
+        return None
+    names, placeholders = dict[str, str](), list[tuple[str, str]]()
+    for at, (name, following) in enumerate(statement.placeholders):
+        names[use := f"{name} {at}" if name in repeated else name] = name
+        placeholders.append((use, following))
+    separate = statement.joined(statement.head, placeholders)
+    of_uses = {use: own[name] for use, name in names.items() if name in own}
+    try:
+        found = await parameter_types(connection, catalog, separate, of_uses)
+    except Exception as error:
+        if not str(getattr(error, "sqlstate", "")).startswith("42"):
+            raise
+        return None
+    uses = [None if use in counts or found[use] == TEXT else found[use] for use, _ in placeholders]
+    types = {name: TEXT if name in repeated else found[name] for name in counts}
+    suited = {name: found.suited[name] for name in counts if name in found.suited}
+    suited |= {name: {own[name]} if name in own else set() for name in repeated}
+    return ParameterTypes(types, suited, uses if any(uses) else ())
 
 
 def _numbered(statement: Statement, casts: Mapping[str, str]) -> tuple[str, list[str]]:

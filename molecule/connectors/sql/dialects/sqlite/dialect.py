@@ -33,7 +33,8 @@ if TYPE_CHECKING:
 
 _COLUMNS: Final = """
     SELECT name, type, (
-        SELECT group_concat(m.type) FROM sqlite_master m WHERE tbl_name = ? COLLATE NOCASE
+        SELECT group_concat(m.type || iif(sql LIKE '%RAISE%IGNORE%', ' that skips', ''))
+        FROM sqlite_master m WHERE tbl_name = ? COLLATE NOCASE
             AND (m.type IN ('view', 'trigger') OR sql LIKE '%ON CONFLICT IGNORE%')
     ) FROM pragma_table_info(?, ?)
 """
@@ -151,6 +152,7 @@ class Sqlite(base.Dialect):
         kinds = (rows[0][2] or "") if rows else ""
         Interception(
             may_skip_updates="trigger" in kinds,
+            may_skip_inserts="trigger that skips" in kinds,
             hides_counts="view" in kinds,
             ignores_duplicates=kinds == "table",
         ).remember(connection, table)
