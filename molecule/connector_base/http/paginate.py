@@ -296,6 +296,12 @@ class BasePaginate(CoreCapabilities, NormalizesRequests):
             await self._probe(client, page, progress, call)
             reply = await self._reply([], {}, progress, call=call, load=load)
             return _before_probes(reply, page, page["probes"][1:])
+        if page.get("checks_offsets"):
+            items = await self._items_at(client, page, 1, call)
+            repeats = int(probes.counts_from_one(items, page["start"], progress))
+            return await self._again(
+                {**page, "checks_offsets": False, "repeats": repeats}, call, load
+            )
         try:
             response = await self._fetch_page(client, request, call)
         except StepError as error:
@@ -326,11 +332,20 @@ class BasePaginate(CoreCapabilities, NormalizesRequests):
         if start and page.get("may_restart") and _restarts(start, items, following):
             progress.finish(rules).check()
             return await self._reply([], {}, progress, call=call, load=load)
+        may_check = not (
+            rules.rereads or "repeats" in page or getattr(client, "skips_probes", False)
+        )
+        if self._paging.assumes_offset and may_check:
+            if "pages" not in page:
+                start = (start or {}) | probes.offset_marks(items)
+            elif progress.pages == 1 and probes.may_count_from_one(items, start or {}):
+                return await self._again({**page, "checks_offsets": True}, call, load)
         page = {**page, "start": start}
         is_checked = rules.deletes or rules.has_declared_total or facts.total is not None
         facts = replace(
             facts,
             keys=keys,
+            repeats=min(page.get("repeats", 0), len(items)) if progress.pages == 1 else 0,
             items=items if is_checked else None,
             notes=facts.notes if self._errors.detects else {},
             is_positional="previous" in page and is_positional(page["path"]),
@@ -360,6 +375,16 @@ class BasePaginate(CoreCapabilities, NormalizesRequests):
             following = {**following, "previous": page["path"]}
         following |= {**_state_of(progress), "bytes": size, "start": start}
         return replace(reply, next_request=_request_for(following))
+
+    async def _again(
+        self, page: _Page, call: CallContext, load: incremental.Progress | None
+    ) -> Reply:
+        """Output nothing, so that the next request has a call of its own for the rate limit."""
+        counts = {name: page[name] for name in ("pages", "items")}
+        reply = await self._reply(
+            [], {}, self._progress(page["progress"] | counts), call=call, load=load
+        )
+        return replace(reply, next_request=_request_for(page))
 
     def _encoded(self, request: Request) -> Request:
         page = request.body
@@ -401,6 +426,14 @@ class BasePaginate(CoreCapabilities, NormalizesRequests):
     ) -> None:
         """Raise `StepError` if the next probe finds items that the list lacks."""
         position, problem = page["probes"][0]
+        items = await self._items_at(client, page, position, call)
+        if probes.finds_others(items, page["start"]["items"], progress):
+            raise incomplete_list(problem)
+
+    async def _items_at(
+        self, client: HttpSender, page: _Page, position: int, call: CallContext
+    ) -> list[Any]:
+        """Return the items at a position, or none if the API refuses it."""
         request = self._encoded(_request_for(self._paging.at(page, position, position)))
         try:
             _, headers, content = await self._fetch_page(client, request, call)
@@ -409,15 +442,14 @@ class BasePaginate(CoreCapabilities, NormalizesRequests):
             # Page 0 often gives 500, because its offset is negative, and sometimes all items.
             is_refused = error.error_class in _NO_LIST and status != HTTPStatus.UNAUTHORIZED
             if is_refused or status == HTTPStatus.INTERNAL_SERVER_ERROR:
-                return
+                return []
             raise
         try:
             body = await parse_body_async(content, headers, format_by_content(content))
             items = await self._paging.extract_items(body, Names(now_ms=page["now_ms"]))
         except StepError:
-            return  # The body is the API's way to refuse the position.
-        if probes.finds_others(items or [], page["start"]["items"], progress):
-            raise incomplete_list(problem)
+            return []  # The body is the API's way to refuse the position.
+        return items or []
 
     def _progress(self, state: Mapping[str, Any]) -> Progress:
         return Progress.restore(state)
@@ -502,6 +534,7 @@ class PageRules:
             self._more or self.rules.has_declared_total
         )
         self.assumes_first = self.by == "page" and not config.has("first")
+        self.assumes_offset = is_offset and not config.has("first")
         self._skips_pages = self.by == "page" and self._first > 1
         """Whether the list starts after an unknown number of items, so that no total applies."""
 

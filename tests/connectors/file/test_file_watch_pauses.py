@@ -157,3 +157,15 @@ async def test_a_completed_file_that_is_rewritten_is_reported(tmp_path):
     context = await live(tmp_path, cluster)
     assert ["has changed since it was loaded" in one for one in context.refusals] == [True]
     assert (submitted(cluster), names(tmp_path)) == (["1"], [DONE])
+
+
+@pytest.mark.parametrize("charset", ["utf-8", "utf-16"])
+async def test_a_preallocated_file_waits_until_it_is_filled(tmp_path, charset):
+    content, cluster = "a\n1\n1250.75\n".encode(charset), Cluster(finished=True)
+    (tmp_path / NAME).write_bytes(content[:-6] + bytes(6))
+    context = await live(tmp_path, cluster, a_trigger(every="20s"), rounds=12)
+    assert (submitted(cluster), names(tmp_path)) == ([], [NAME])
+    assert ["ends in NUL bytes" in one for one in context.refusals] == [True]
+    (tmp_path / NAME).write_bytes(content)
+    await live(tmp_path, cluster)
+    assert (submitted(cluster), cluster.bad, names(tmp_path)) == (["1", "1250.75"], [], [DONE])

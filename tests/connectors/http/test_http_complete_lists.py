@@ -137,6 +137,8 @@ async def test_equal_records_are_kept(api):
     assert await read(api, by="offset", total="false") == api.rows
     api.rows = [{"id": 1}] * 30
     assert await read(api, by="offset") == api.rows
+    api.fields = set()
+    assert await read(api, by="offset", first=0) == api.rows
 
 
 @pytest.mark.parametrize("header", [{"X-WP-Total": "3"}, {"X-WP-TotalPages": "2"}])
@@ -300,3 +302,25 @@ async def test_a_refused_probe_confirms_the_list_but_an_outage_does_not(api, sta
     with pytest.raises(StepError, match="503") if fails else nullcontext():
         assert list((await reading).values) == rows(3)
     assert [one.query["page"] for one in api.requests] == ["1", "2", "0"]
+
+
+@pytest.mark.parametrize("first", [0, 1])
+@pytest.mark.parametrize("has_total", [False, True])
+@pytest.mark.parametrize(
+    "items", [rows(25), rows(10), rows(2), list(range(25)), [*range(10), *range(9, 21)]]
+)
+async def test_offsets_may_count_from_one(api, first, has_total, items):
+    def answer(request, _body):
+        start = max(int(request.query["offset"]) - first, 0)
+        return {"items": items[start : start + 10]} | ({"total": len(items)} if has_total else {})
+
+    api.answer = answer
+    assert await read(api, by="offset") == items
+
+
+async def test_a_single_item_cannot_show_how_offsets_count(api):
+    api.answer = lambda request, _body: {"items": rows(int(int(request.query["offset"]) < 2))}
+    with pytest.raises(StepError, match="set `first: 1` if the API counts from 1"):
+        await read(api, by="offset")
+    assert await read(api, by="offset", first=1) == rows(1)
+    assert await read(api, by="offset", total="1") == rows(1)

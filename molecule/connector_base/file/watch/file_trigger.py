@@ -504,9 +504,8 @@ class FileTrigger(CoreCapabilities, ABC):
                     watch.repeats.on_twin(identified)
             if existing is not None or len(in_progress) >= _FILES_OPEN_MAX:
                 return False
-            if await unfinished_files.seems_cut_off(
-                content, self._declared(watch.context.client), grew=file.name in scanner.growing
-            ) and scanner.postpone(file, unfinished_files.PATIENCE_MS):
+            options, now_ms = self._declared(watch.context.client), watch.context.now_ms()
+            if await unfinished_files.must_wait(scanner, content, options, now_ms):
                 return False
             await watch.readings.add(identified, content)
             if not await self._submit_file(watch, content):

@@ -138,10 +138,13 @@ class OpenFile:
         """Return the digest of the first `size` bytes."""
         return _digest(self.chunks(size))
 
-    def last_byte(self) -> bytes:
-        """Return the last byte that the digest covers."""
-        self.file.seek(self.size - 1)
-        return self.file.read(1)
+    def ends(self, size: int) -> tuple[bytes, bytes]:
+        """Return the first and the last `size` bytes that the digest covers."""
+        size = min(size, self.size)
+        self.file.seek(0)
+        head = self.file.read(size)
+        self.file.seek(self.size - size)
+        return head, self.file.read(size)
 
     def check_unchanged(self) -> None:
         """Raise `FileChanged` if the file changed after it was opened. A copy never changes."""
@@ -247,6 +250,10 @@ class FolderScanner:
         self.growing.add(file.name)
         self.seen[file.name] = (file.version, self.seen[file.name][1] + delay_ms)
         return True
+
+    def check_later(self, file: StableFile, at_ms: int) -> None:
+        """Leave a file alone until this time, unless it changes."""
+        self.seen[file.name] = (file.version, at_ms)
 
     def forget(self, name: str) -> None:
         """Stop tracking a file that was moved."""

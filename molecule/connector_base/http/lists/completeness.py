@@ -53,6 +53,8 @@ class Page:
     size: int
     keys: Sequence[int] = ()
     """The `fingerprints` of the items, if they can be told apart."""
+    repeats: int = 0
+    """The number of leading items that the reader knows to be those of the previous page."""
     has_news: bool = True
     """False if the reader knows by their IDs that the earlier pages had all of the items."""
     has_next: bool
@@ -210,7 +212,7 @@ class Progress:
             repeats = known[-1] + 1 if known else 0
             self.is_catching_up = 0 < page.size == repeats
         else:
-            repeats = page.size if is_repeat else self._overlap(page, rules)
+            repeats = page.size if is_repeat else page.repeats or self._overlap(page, rules)
         was_over = was_short or self.is_end_announced
         self._record(page, repeats, rules)
         if page.items:

@@ -1,13 +1,14 @@
 """Look for items just outside a numbered list, before its missing items are deleted.
 
 Without a total, a list that starts a page too late or stops at an empty page looks complete.
+An API that counts its offsets from 1 is recognized here too, because it would repeat an item.
 """
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
 from molecule.connector_base.http.lists import recent_items
-from molecule.connector_base.http.lists.completeness import Progress, Rules
+from molecule.connector_base.http.lists.completeness import Progress, Rules, incomplete_list
 
 _OPENING_ITEMS: Final = 32
 
@@ -60,6 +61,34 @@ def finds_others(items: Sequence[Any], first_page: str, progress: Progress) -> b
         recent_items.positions(first_page, _identities(items))
         or recent_items.positions(progress.recent, recent_items.digests(items))
     )
+
+
+def offset_marks(items: Sequence[Any]) -> dict[str, str]:
+    """Return the digests of a first page by which offsets that count from 1 are recognized."""
+    if not items:
+        return {}
+    whole, last = recent_items.digests([items, items[-1]])
+    return {"whole": whole, "last": last}
+
+
+def may_count_from_one(items: Sequence[Any], first_page: Mapping[str, str]) -> bool:
+    """Return whether a second page starts with the last item of the first."""
+    return bool(items) and recent_items.digests(items[:1]) == [first_page.get("last")]
+
+
+def counts_from_one(
+    items: Sequence[Any], first_page: Mapping[str, str], progress: Progress
+) -> bool:
+    """Return whether offset 1 has the items of offset 0. Raises `StepError` if nothing tells."""
+    if offset_marks(items).get("whole") != first_page["whole"]:
+        return False
+    is_distinct = len(set(recent_items.digests(items))) > 1
+    if not is_distinct and progress.last_total is None:
+        raise incomplete_list(
+            "the offsets 0 and 1 give equal items; set `first: 1` if the API counts from 1, "
+            "or else `first: 0`"
+        )
+    return is_distinct
 
 
 def _identities(items: Sequence[Any]) -> list[str]:
