@@ -122,6 +122,8 @@ class NodeSide:
                 return w.CallAnswer(content=self.store[message.document_get.reference.digest])
             case "standby_ask":
                 return w.CallAnswer(standby=w.StandbyAnswer(stored=self.standby))
+            case "gate_ask" if message.gate_ask.only_status:
+                return w.CallAnswer(gate=w.GateAnswer())
             case "word":
                 self.words += 1
                 return w.CallAnswer(outcomes=[self._apply(one) for one in message.word.commands])

@@ -110,7 +110,7 @@ async def review(
     if blame in (Blame.RECORD, Blame.CONNECTION):
         return event
     if is_refused and not await _has_logged_in(gates, item, opened):
-        return event
+        return await review_credential(gates, item, opened, event)
     if failure.is_login_rejected:
         login = opened.login_id(step.connections, is_isolated=gates.is_isolated)
         pause = login_backoff.next_pause(wait.login_pause, login, event.at_ms)
@@ -153,6 +153,19 @@ async def review(
         return event
     await gates.open_breaker(item, gate)
     return replace(event, opened_breaker=step.connections[0])
+
+
+async def review_credential(
+    gates: GateClient, item: PerformRequest, opened: OpenedProcess, event: RequestFailed
+) -> RequestFailed:
+    """Blame the connection for a 401 if it has a credential that has never worked."""
+    failure = event.failure
+    if code_of(failure) != outage_detection.UNAUTHORIZED or failure.blame is not None:
+        return event
+    backoff = opened.login_backoff(item.step.connections)
+    if backoff is None or backoff.has_succeeded or await _has_logged_in(gates, item, opened):
+        return event
+    return replace(event, failure=replace(failure, blame=Blame.CONNECTION))
 
 
 async def _review_password(

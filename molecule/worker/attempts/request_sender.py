@@ -285,6 +285,8 @@ class RequestSender:
             event = replace(event, at_ms=self._now_ms())
         elif item.waits_for_target and isinstance(event, RequestPerformed):
             await outage_review.record_success(self._gates, item, opened, event)
+        elif isinstance(event, RequestFailed):
+            event = await outage_review.review_credential(self._gates, item, opened, event)
         if isinstance(event, RequestFailed) or (
             (item.outage or item.retry or item.is_known_not_done)
             and isinstance(event, RequestPerformed)

@@ -39,6 +39,8 @@ class LoginBackoff:
         self._has_allowed_other = self._is_other_trying = False
         self.has_worked = False
         """Whether a successful login has been reported to the cluster."""
+        self.has_succeeded = False
+        """Whether any request of this worker has succeeded, even one that reports nothing."""
 
     def check(self, effect_key: str = "") -> None:
         """Raise the last rejection as a `StepError`, unless this request may log in."""
@@ -82,7 +84,7 @@ class LoginBackoff:
         if self._rejection is not None:
             return  # Requests that were already in flight neither end nor extend the pause.
         if failure is None:
-            self._rejections, self._is_other_trying = 0, False
+            self._rejections, self._is_other_trying, self.has_succeeded = 0, False, True
         elif failure.is_login_rejected:
             self._rejection, self._rejected_secrets = failure, self._local_secrets()
             if not self._is_other_trying:

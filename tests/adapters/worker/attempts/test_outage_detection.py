@@ -154,6 +154,12 @@ def test_a_credential_that_never_worked_fails_at_once(monkeypatch):
     assert (load.run().reason, load.tried) == ("credential", {0: 1})
 
 
+@pytest.mark.parametrize("code", ["http_401", "certificate", "host_key"])
+def test_a_connection_that_never_worked_sets_no_row_aside(monkeypatch, code):
+    load = Load(monkeypatch, Failure(ErrorClass.PERMANENT, code, "refused"))
+    assert (load.run().reason, load.tried, load.letters) == (code, {0: 1}, [])
+
+
 @pytest.mark.parametrize("blame", [None, *Blame])
 def test_no_blame_resends_an_uncertain_once_request(monkeypatch, blame):
     step = SET_ASIDE.replace("PUT", "POST")
