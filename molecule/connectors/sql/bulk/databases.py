@@ -3,12 +3,12 @@
 from collections.abc import Mapping
 from typing import Final
 
-from molecule.connectors.sql.bulk.mysql_writes import MysqlWriter
-from molecule.connectors.sql.bulk.oracle_writes import OracleWriter
 from molecule.connectors.sql.bulk.postgresql.writes import PostgresqlWriter
-from molecule.connectors.sql.bulk.sqlite_writes import SqliteWriter
-from molecule.connectors.sql.bulk.sqlserver_writes import SqlServerWriter
 from molecule.connectors.sql.bulk.table_writer import TableWriter
+from molecule.connectors.sql.bulk.vendors.mysql_writes import MysqlWriter
+from molecule.connectors.sql.bulk.vendors.oracle_writes import OracleWriter
+from molecule.connectors.sql.bulk.vendors.sqlite_writes import SqliteWriter
+from molecule.connectors.sql.bulk.vendors.sqlserver_writes import SqlServerWriter
 from molecule.connectors.sql.dialects.base import Dialect
 from molecule.connectors.sql.dialects.mysql.dialect import Mysql
 from molecule.connectors.sql.dialects.oracle.dialect import Oracle

@@ -1,0 +1,1 @@
+"""The `TableWriter` of each database but PostgreSQL, which has its own package."""
