@@ -164,7 +164,7 @@ def workload() -> Workload:
 
 
 def _file(suffix: str, **fields: object) -> Step:
-    path = f"NAME.{suffix}"
+    path = f"NAME-${{$execution.id}}.{suffix}"
     return _step("file.write", connection="files", path=path, format="auto", **fields)
 
 
