@@ -81,5 +81,7 @@ async def test_https_to_a_port_without_tls_blames_the_connection():
     async with scripted_http.serving() as server:
         settings = f"{{base_url: '{server.url.replace('http', 'https')}'}}"
         step = "{id: get, type: http.request, connection: api, path: /, on_error: dead_letter}"
-        (details,) = await details_of(Load(f"steps: [{step}]", {"api": ("http", settings)}))
+        process, connections = f"steps: [{step}]", {"api": ("http", settings)}
+        assert await details_of(Load(process, connections)) == []
+        (details,) = await details_of(Load(f"options: {{outage_wait: 0s}}\n{process}", connections))
     assert details["cause"] == "not_tls"
