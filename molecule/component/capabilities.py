@@ -150,7 +150,7 @@ class Capabilities:
     delivers_rows_once: bool = False
     """The trigger moves its cursor past each row, so a row that a catch skips is dead-lettered."""
     event_key: str = ""
-    """If each event is one state of a record, the expression that names that record."""
+    """If each state of a record is an event, even its deletion, the expression for its key."""
     polls_regularly: bool = False
     """The trigger calls `TriggerContext.wait` between its polls, so a long silence is a stall."""
     only_starts: bool = False

@@ -44,7 +44,7 @@ from molecule.design.task_input import TaskInput
 from molecule.formats.schemas.json_schema import Schema
 from molecule.model.codec import lossless_json
 from molecule.model.design_tasks import REPLAY_TASKS, Task
-from molecule.rehearsal.replay import input_previews, pages, write_previews
+from molecule.rehearsal.replay import input_previews, pages, watched_rows, write_previews
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.attempts.runner import Services
 from molecule.worker.node_client.link_client import link_reader
@@ -117,6 +117,8 @@ async def run_in_worker(
         return _reply(await write_previews.run(task, services, registry))
     if task.name == Task.PREVIEW_INPUTS:
         return _reply(await input_previews.run(task, services, registry))
+    if task.name == Task.CHECK_WATCHED_ROWS:
+        return _reply(await watched_rows.run(task, services, registry))
     if task.name in REPLAY_TASKS:
         replay = pages.run if task.name == Task.REPLAY else replay_cases.build
         return _reply(await replay(task, services, registry))

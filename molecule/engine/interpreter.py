@@ -224,7 +224,6 @@ class Interpreter:
         run = self._run
         if self.is_finished or self._suspension is not None:
             return []
-        source_checks.store_rows(run)
         run.wants_commit = True
         self._committer.flush(run)
         instructions, run.instructions = run.instructions, []
@@ -405,6 +404,7 @@ def _place_inputs(run: Run) -> None:
     empty_lists.remove_marker(run.roots[0])
     step_accounting.on_start(run, run.roots[0].documents)
     set_aside_rows.on_start(run)
+    source_checks.keep_watched_rows(run, documents)
     if inputs.has_batches:
         progress.of(run)
     if run.facts.begins_at:

@@ -40,10 +40,17 @@ class Task(StrEnum):
     REPLAY_TEST_CASE = "replay_test_case"
     PREVIEW_WRITES = "preview_writes"
     PREVIEW_INPUTS = "preview_inputs"
+    CHECK_WATCHED_ROWS = "check_watched_rows"
 
 
 REPLAY_TASKS: Final = frozenset(
-    {Task.REPLAY, Task.REPLAY_TEST_CASE, Task.PREVIEW_WRITES, Task.PREVIEW_INPUTS}
+    {
+        Task.REPLAY,
+        Task.REPLAY_TEST_CASE,
+        Task.PREVIEW_WRITES,
+        Task.PREVIEW_INPUTS,
+        Task.CHECK_WATCHED_ROWS,
+    }
 )
 """The tasks that run in a worker for loads, so that they delay no caller."""
 LIVE_TASKS: Final = frozenset(

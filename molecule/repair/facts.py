@@ -191,8 +191,6 @@ class Case:
     """The writes of a first plan whose records have since got a different input."""
     overtaken: tuple[str, ...] = ()
     """The writes of unclear age whose records, after a new read, a newer input has written."""
-    is_strict: bool = False
-    """Whether the environment is strict, so that a plan asks where others only warn."""
     whole: Case | None = None
     """For a dead letter or a part: the latest attempt at the whole input, if it was asked for."""
 
@@ -255,8 +253,6 @@ class Plan:
     """Whether it leaves out the stored rows that have changed or left the source."""
     has_all_rows: bool = False
     """Whether a comparison has shown that no stored row is given up."""
-    has_unconfirmed_rows: bool = False
-    """Whether it sends stored rows that no read can confirm to a step that cannot be taken back."""
     unconfirmed_input: str = ""
     """Why nothing confirms the stored input that it sends to such a step."""
     is_current: bool = False

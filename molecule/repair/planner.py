@@ -50,13 +50,9 @@ def plan(case: Case, request: RepairRequest) -> Plan:
     if case.outdated and newer_inputs.exposed_steps(case, request, chosen):
         return _without_outdated_input(case, request, chosen)
     if (objection := source_changes.objection(case, request, chosen)) is None:
-        if case.is_strict and (gap := source_changes.missing_evidence(case, request, chosen)):
+        if gap := source_changes.missing_evidence(case, request, chosen):
             return Plan(way=Way.ASK, execution=case.execution, objections=(gap,))
-        return replace(
-            chosen,
-            has_all_rows=bool(case.difference and not case.difference.unknown),
-            has_unconfirmed_rows=source_changes.has_unconfirmed_rows(case, request, chosen),
-        )
+        return replace(chosen, has_all_rows=bool(case.difference and not case.difference.unknown))
     # A script that always trusts the source must not give up the rows that its process has marked.
     if request.rows is Rows.CURRENT and not source_changes.possible_mark(case):
         if reread := _new_read(case, request):
@@ -195,8 +191,6 @@ def summary(chosen: Plan) -> str:
             "rows that have changed or left the source are left out, and only a later run that "
             "reads them delivers them"
         )
-    if chosen.has_unconfirmed_rows:
-        parts.append(source_changes.UNCONFIRMED)
     if chosen.unconfirmed_input:
         parts.append(chosen.unconfirmed_input)
     described = {*left_out, *chosen.rewritten, *chosen.uncorrected}

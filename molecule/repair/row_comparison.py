@@ -59,6 +59,16 @@ class Difference:
     """Why the rows could not be compared."""
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class WatchedRows:
+    """What a new read shows about the rows of a watch's input."""
+
+    has_changed: bool = False
+    has_left: bool = False
+    problem: str = ""
+    """Why they could not be read."""
+
+
 class Outdated(NamedTuple):
     """A write of a stored input whose record has since got a different input."""
 

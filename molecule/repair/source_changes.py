@@ -5,7 +5,7 @@ person knows which.
 
 Invariant: without that person's answer, no stored row that a new read does not confirm reaches a
 step that cannot be taken back, and no failure is closed by a read that is known to lack its rows.
-If no comparison is possible, the plan warns, and a strict environment asks.
+If no comparison is possible, the plan asks too.
 """
 
 from collections.abc import Sequence
@@ -193,7 +193,7 @@ def _is_too_long(case: Case) -> bool:
     return source is not None and case.past.passed[source.step] > ROWS_MAX
 
 
-def has_unconfirmed_rows(case: Case, request: RepairRequest, chosen: Plan) -> bool:
+def _has_unconfirmed_rows(case: Case, request: RepairRequest, chosen: Plan) -> bool:
     """Return whether a plan sends stored rows that may have changed since, unlike a file's."""
     is_wanted = _wanted_check(case, request, chosen) is Check.UNCHANGED
     return is_wanted and _has_saved_progress(case) and not _has_consumed_file(case)
@@ -201,7 +201,7 @@ def has_unconfirmed_rows(case: Case, request: RepairRequest, chosen: Plan) -> bo
 
 def missing_evidence(case: Case, request: RepairRequest, chosen: Plan) -> Objection | None:
     """Return the question about a plan whose comparison is impossible."""
-    if has_unconfirmed_rows(case, request, chosen):
+    if _has_unconfirmed_rows(case, request, chosen):
         reason = f"{UNCONFIRMED}; the stored values would reach"
         return Objection(Risk.SOURCE, reason, final_steps(case, chosen), _CHECK_SOURCE)
     if _wanted_check(case, request, chosen) is not Check.PRESENT:

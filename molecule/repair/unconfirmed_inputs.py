@@ -1,38 +1,41 @@
 """Decide about a stored input whose cancellation would never have reached its process.
 
-Invariant: in a strict environment, such an input reaches no `once` step without a person's answer.
+Invariant: such an input reaches a `once` step only after a new read, or a person's answer.
 """
 
 from dataclasses import replace
 from typing import Final
 
 from molecule.repair import newer_inputs
-from molecule.repair.facts import Case, Objection, Plan, RepairRequest, Risk, Way
+from molecule.repair.facts import Case, Objection, Plan, Risk, Way
+from molecule.repair.row_comparison import WatchedRows
 
 _FORWARDED: Final = (
     "the input came through a queue or another execution, so nothing shows whether it was since "
     "cancelled or corrected"
 )
-_WATCHED: Final = "nothing shows whether the watched rows were since deleted in their source"
 _ADVICE: Final = (
     "check the source; if the stored input is still owed, use `molecule repair --rows stored`, and "
     "otherwise correct it or use `molecule repair --dismiss`"
 )
 
 
-def review(case: Case, request: RepairRequest, chosen: Plan, *, is_dispatched: bool) -> Plan:
-    """Return the plan with a warning if nothing confirms its input, or a question if strict."""
-    profile = case.former_profile or case.profile
-    if is_dispatched or profile.has_forwarded_input:
+def review(
+    case: Case, chosen: Plan, steps: tuple[str, ...], rows: WatchedRows, *, is_dispatched: bool
+) -> Plan:
+    """Return the plan, or a question if nothing confirms the input that it sends to `steps`."""
+    # With `case.outdated`, the operator has chosen a plan that leaves the changed records out.
+    if is_dispatched or (case.former_profile or case.profile).has_forwarded_input:
+        if case.outdated:
+            return replace(chosen, unconfirmed_input=_FORWARDED)
         cause = _FORWARDED
-    elif profile.has_watched_rows:
-        cause = _WATCHED
+    elif rows.problem:
+        cause = f"the watched rows cannot be compared with their source, because {rows.problem}"
+    elif rows.has_left or (rows.has_changed and not case.outdated):
+        cause = f"a watched row has {'left its source' if rows.has_left else 'changed'}"
     else:
         return chosen
-    if not (steps := newer_inputs.exposed_steps(case, request, chosen)):
-        return chosen
-    # The only answer would be `--rows stored`, which also sends the records that this plan omits.
-    if not case.is_strict or case.outdated:
-        return replace(chosen, unconfirmed_input=cause)
-    question = Objection(Risk.SOURCE, f"{cause}; the stored values would reach", steps, _ADVICE)
+    # `--rows stored` would also send the records that this plan leaves out.
+    advice = newer_inputs.CHECK_BY_HAND if case.outdated else _ADVICE
+    question = Objection(Risk.SOURCE, f"{cause}; the stored values would reach", steps, advice)
     return Plan(way=Way.ASK, execution=case.execution, objections=(question,))

@@ -7,12 +7,13 @@ was read, so the highest value that a load has seen is not always a safe place t
 import contextlib
 import datetime as dt
 import time
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
+from copy import copy
 from dataclasses import dataclass, field
 from decimal import Decimal
 from email.utils import parsedate_to_datetime
 from functools import lru_cache
-from typing import Any, Final
+from typing import Any, Final, Self
 
 from molecule.component.config import Config
 from molecule.component.contract import CallContext
@@ -87,10 +88,21 @@ class ApiCursor(CursorSettings):
         self.parameter = config.optional_text("cursor_parameter")
         self._may_page_by_position = config.text("by") != "cursor"
         self._settings = [self.column, self.since, self.parameter]
+        self._is_repeat = False
+
+    def for_repeat(self, rows: Iterable[Any]) -> Self:
+        """Return a copy that starts at the oldest of these rows, and has no saved cursor."""
+        again = copy(self)
+        again._is_repeat = True  # noqa: SLF001
+        values = {cursor_text(_field(row, self.column)) for row in rows}
+        if values and None not in map(_rank, values):
+            again.since = min(values, key=self._rank)
+        return again
 
     async def start(self, load: Progress, source: str, call: CallContext) -> None:
         """Read the saved cursor, which applies only to the same `source`, and set the bound."""
-        state = await SavedCursor(load.step, load.request_digest, call).read()
+        saved = SavedCursor(load.step, load.request_digest, call)
+        state = {} if self._is_repeat else await saved.read()
         load.source, load.started_s, load.bound = source, time.time(), self.since
         value = state.get("value")
         if state.get("settings") == [*self._settings, source]:
@@ -195,6 +207,8 @@ class ApiCursor(CursorSettings):
 
     async def finish(self, load: Progress, call: CallContext) -> str:
         """Submit the new cursor, and return a description for the timeline."""
+        if self._is_repeat:
+            return ""
         if load.filled_pages and not load.has_field:
             raise _error(
                 f"cursor: no item has the field {self.column}; choose one of the items' fields: "

@@ -10,10 +10,11 @@ Invariant: pagination always terminates, and never requests a URL outside the co
 import asyncio
 import hashlib
 import re
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
+from copy import copy
 from dataclasses import asdict, replace
 from http import HTTPStatus
-from typing import Any, Final
+from typing import Any, Final, Self
 from urllib.parse import parse_qsl, unquote, urldefrag, urljoin, urlsplit
 
 from molecule.component.capabilities import CoreCapabilities
@@ -210,7 +211,7 @@ class BasePaginate(CoreCapabilities, NormalizesRequests):
         )
         schema = schema_of(config)
         self.record_schema = None if schema is None else record_schema(schema, None)
-        self.fails_alone = schema is not None
+        self.fails_alone = self._converts_cursor = schema is not None
         if self.record_schema is not None:
             self.output_shape = self.record_schema.shape
         self._pages_max = config.integer("pages_max")
@@ -231,6 +232,14 @@ class BasePaginate(CoreCapabilities, NormalizesRequests):
             reads_document=False,
             is_list=True,
         )
+
+    def for_repeat(self, rows: Iterable[Any]) -> Self:
+        """Return a copy that reads at least these rows, and ignores the saved cursor."""
+        again = copy(self)
+        if self.cursor is not None:
+            # A converted value may have a form that the API does not understand.
+            again.cursor = self.cursor.for_repeat(() if self._converts_cursor else rows)
+        return again
 
     def require_whole_list(self) -> None:
         """Also fail if the pages only suggest that items are missing, as they would be deleted."""

@@ -143,6 +143,13 @@ class TimestampSource:
             nulls.warning(self.order[0]),
         )
 
+    async def with_key(self, client: OData, key: Mapping[str, Any]) -> list[dict[str, Any]]:
+        """Return the entity with these values of the key properties, if it matches the filter."""
+        equal = (comparison(x, "eq", value, self.types, client.version) for x, value in key.items())
+        changes, _, path = await self._read_page(client, *equal)
+        await _complete(changes, client, self.types, path)
+        return [change.entity for change in changes]
+
     async def _without_timestamp(self, client: OData, key: Any, limit: int) -> list[Found[Change]]:
         timestamp, *keys = self.order
         found: list[Found[Change]] = []

@@ -1,9 +1,11 @@
 """The `cursor` of a profile's OData list, which follows the rules of `http.paginate`."""
 
 import hashlib
+from collections.abc import Iterable
+from copy import copy
 from dataclasses import asdict, replace
 from decimal import Decimal
-from typing import Any, Final
+from typing import Any, Final, Self
 
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
@@ -42,6 +44,12 @@ class IncrementalQuery(ODataQuery, CoreCapabilities):
         self._property = urls.read_name(config, "cursor").replace(".", "/")
         self._may_be_null = self._property != config.optional_text("changed")
         self.data_flow = replace(self.data_flow, extent=Extent.CHANGES)
+
+    def for_repeat(self, rows: Iterable[Any]) -> Self:
+        """Return a copy that reads at least these rows, and ignores the saved cursor."""
+        again = copy(self)
+        again.cursor = self.cursor.for_repeat(rows)
+        return again
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build the request for the first page. Each distinct one has its own cursor."""

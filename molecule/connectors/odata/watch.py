@@ -9,7 +9,8 @@ from typing import Any, Final
 
 from molecule.component.capabilities import Capabilities
 from molecule.component.config import Config
-from molecule.component.data_flow import DataFlow, Extent
+from molecule.component.contract import CallContext, Reply, Request, StepContext
+from molecule.component.data_flow import READS_MANY, DataFlow, Extent
 from molecule.component.registry import trigger
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.triggering import (
@@ -26,9 +27,11 @@ from molecule.connectors.odata.changes import (
     TimestampSource,
     has_expired,
 )
+from molecule.connectors.odata.client import OData
 from molecule.connectors.odata.values import decimal_types
 from molecule.model.codec.payload import encode_value
 from molecule.model.document import Document
+from molecule.model.effect import Effect
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.naming.ids import DocumentId
 from molecule.triggers.messages import key_of, record_to_dead_letters, with_default_order
@@ -110,8 +113,6 @@ class ODataWatch(Capabilities, standard=True):
         if config.has("margin") and not timestamp:
             raise InvalidConfig("margin: requires timestamp")
         self._keys = keys
-        # An entity that no longer matches has no event, so nothing would replace its earlier one.
-        self.event_key = "" if condition else ' & "/" & '.join(keys)
         self._watched = encode_value([self._entity_set, options, timestamp, list(keys)]).decode()
         page_size = config.integer("page_size")
         self._types = types = urls.read_types(config)
@@ -162,6 +163,11 @@ class ODataWatch(Capabilities, standard=True):
             position, warning = page.position, page.warning
             await context.wait(0 if page.has_more else self._every_s)
 
+    def row_reader(self) -> _EntityReader | None:
+        """Return the operation that reads an entity again, if the watch knows its key."""
+        source = self._source
+        return _EntityReader(source) if isinstance(source, TimestampSource) else None
+
     def _submission(self, context: TriggerContext, change: Change) -> TriggerSubmission:
         properties = {TRIGGER_PROPERTY: self._facts(change)}
         types = decimal_types([change.entity], self._types)
@@ -184,6 +190,24 @@ class ODataWatch(Capabilities, standard=True):
     def _dead_letters(self, change: Change, reason: str) -> Sequence[BadRecord]:
         location, facts = change.id or self._entity_set, self._facts(change)
         return record_to_dead_letters(location, reason, change.entity, facts)
+
+
+class _EntityReader(Capabilities, standard=True):
+    """Outputs the entity with the key of an input, if it still matches the watch's filter."""
+
+    data_flow = READS_MANY
+    effect = Effect.PURE
+    default_output = "replace"
+
+    def __init__(self, source: TimestampSource) -> None:
+        self._source = source
+
+    def prepare(self, document: Document, _context: StepContext) -> Request:
+        key = {name: document.value.get(name) for name in self._source.order[1:]}
+        return Request(f"query {self._source.entity_set}", key)
+
+    async def perform(self, client: OData, request: Request, _call: CallContext) -> Reply:
+        return Reply(tuple(await self._source.with_key(client, request.body)))
 
 
 def _now(context: TriggerContext) -> datetime:

@@ -98,8 +98,6 @@ class SalesforceWatch(sdk.Capabilities, standard=True):
         fields += ["Id", _STAMP, *(["IsDeleted"] if self._include_deleted else [])]
         self._fields = ", ".join({name.lower(): name for name in fields}.values())
         self._where = config.optional_text("where")
-        # A record that no longer matches has no event, so nothing would replace its earlier one.
-        self.event_key = "" if self._where else "Id"
         self._from_end = config.text("from") == "end"
         self._every_s = config.duration_ms("every") / 1000
         self._lookback_ms = config.duration_ms("lookback")
@@ -123,6 +121,12 @@ class SalesforceWatch(sdk.Capabilities, standard=True):
         while True:
             await self._poll(context, store, window)
             await context.wait(self._every_s)
+
+    def row_reader(self) -> _RecordReader:
+        """Return the operation that reads a record again."""
+        query = f"SELECT {self._fields} FROM {self._object} WHERE "  # noqa: S608 - checked names
+        query += f"({self._where}) AND " if self._where else ""
+        return _RecordReader(query, include_deleted=self._include_deleted)
 
     async def _poll(
         self, context: sdk.TriggerContext, store: ProgressStore, window: _Window
@@ -202,6 +206,29 @@ class SalesforceWatch(sdk.Capabilities, standard=True):
     def _dead_letters(self, record: Record, reason: str) -> list[sdk.BadRecord]:
         location, facts = f"{self._object} {record['Id']}", self._facts(record)
         return record_to_dead_letters(location, reason, record, facts)
+
+
+class _RecordReader(sdk.Capabilities, standard=True):
+    """Outputs the record with the ID of an input, if it still meets the watch's condition."""
+
+    data_flow = sdk.DataFlow(sdk.Extent.WHOLE, sdk.Records.SPLITS)
+    effect = sdk.Effect.PURE
+    default_output = "replace"
+
+    def __init__(self, query: str, *, include_deleted: bool) -> None:
+        self._query, self._include_deleted = query, include_deleted
+
+    def prepare(self, document: sdk.Document, _context: sdk.StepContext) -> sdk.Request:
+        id_ = document.properties.get(sdk.TRIGGER_PROPERTY, {}).get("id")
+        return sdk.Request("query", f"{self._query}Id = {soql.literal(id_)}")
+
+    async def perform(
+        self, client: Salesforce, request: sdk.Request, call: sdk.CallContext
+    ) -> sdk.Reply:
+        path = query_path(client, request.body, include_deleted=self._include_deleted)
+        page = await page_of(await client.request("GET", path, call))
+        page = await _first_with_records(client, page)
+        return sdk.Reply(tuple(map(plain_record, page["records"])))
 
 
 class _Window:

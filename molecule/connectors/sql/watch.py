@@ -11,7 +11,8 @@ from typing import Any, Final
 
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
-from molecule.component.data_flow import DataFlow, Extent
+from molecule.component.contract import CallContext, Reply, Request, StepContext
+from molecule.component.data_flow import READS_MANY, DataFlow, Extent
 from molecule.component.registry import trigger
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.triggering import (
@@ -28,9 +29,11 @@ from molecule.connectors.sql.polling.watched_rows import (
     RowSource,
     WatermarkSource,
     last_rows,
+    rows_with_key,
     stored_names,
 )
 from molecule.model.document import Document
+from molecule.model.effect import Effect
 from molecule.model.errors import InvalidConfig
 from molecule.model.naming.ids import DocumentId
 from molecule.model.types import typed_objects
@@ -135,7 +138,6 @@ class SqlWatch(CoreCapabilities, standard=True):
         self.can_start_at_end = self._watermark is not None
         self.consumes_input = self._watermark is None
         self._per_batch = config.text("per") == "batch"
-        self.event_key = "$trigger.key" if self._watermark and not self._per_batch else ""
         self._rows_max = config.integer("rows_max")
         self._every_s = config.duration_ms("every") / 1000
         if self._every_s <= 0:
@@ -179,6 +181,10 @@ class SqlWatch(CoreCapabilities, standard=True):
             warning = rows.warning
             context.report_lag(max(0, waiting - len(batch)))
             await context.wait(0 if len(batch) == self._rows_max else self._every_s)
+
+    def row_reader(self) -> _RowReader | None:
+        """Return the operation that reads a row again. A change table no longer has it."""
+        return _RowReader(self._table, self._key) if self._watermark else None
 
     async def sample(self, client: Sql, count: int) -> TriggerSample:
         """Return the newest rows, and neither delete nor mark them."""
@@ -238,6 +244,23 @@ class SqlWatch(CoreCapabilities, standard=True):
             location, facts = f"{self._table} {row.key}", self._facts(row)[TRIGGER_PROPERTY]
             dead_letters += record_to_dead_letters(location, reason, row.value, facts)
         return dead_letters
+
+
+class _RowReader(CoreCapabilities, standard=True):
+    """Outputs the row with the key of an input."""
+
+    data_flow = READS_MANY
+    effect = Effect.PURE
+    default_output = "replace"
+
+    def __init__(self, table: str, key: str) -> None:
+        self._table, self._key = table, key
+
+    def prepare(self, document: Document, _context: StepContext) -> Request:
+        return Request(self._table, document.properties.get(TRIGGER_PROPERTY, {}).get("key"))
+
+    async def perform(self, client: Sql, request: Request, _call: CallContext) -> Reply:
+        return Reply(tuple(await rows_with_key(client, self._table, self._key, request.body)))
 
 
 def _column(config: Config, name: str) -> str | None:

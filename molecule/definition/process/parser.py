@@ -265,7 +265,8 @@ class _ProcessParser:
         if is_batch:
             batching = message_batches.plan(definition, is_automatic=self.auto_batches)
             definition = replace(definition, batching=batching)
-        definition = replace(definition, row_checks=row_checks.plan(definition))
+        checks = row_checks.plan(definition, self.reader.limits)
+        definition = replace(definition, row_checks=checks)
         definition = replace(definition, approved_fields=approved_fields.plan(definition))
         return replace(definition, write_order=write_order.plan(definition))
 

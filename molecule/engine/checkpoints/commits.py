@@ -26,7 +26,6 @@ from molecule.engine.operations import (
     record_keys,
     request_deadlines,
     signal_checks,
-    source_checks,
     waits,
 )
 from molecule.engine.operations.batching import intent_groups
@@ -207,7 +206,6 @@ class Committer:
         failed_now = run.documents_failed - run.reported_failed
         run.reported_failed = run.documents_failed
         environment_values.release_if_unneeded(run)
-        source_checks.store_rows(run)
         checkpoint = self._checkpoint(run) if is_resumable else None
         is_held = bool(run.held) and saves_progress(run, state) and not run.facts.part_of
         if is_held:

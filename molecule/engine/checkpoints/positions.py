@@ -119,7 +119,7 @@ def encode(run: Run, stored: Collection[Digest] = ()) -> EncodedPosition:
         tree["held"] = run.held.encode()
     if run.delivered:
         tree["delivered"] = [[step, writer.documents(rows)] for step, rows in run.delivered.items()]
-    if reads := [(path, one) for path, one in run.source_rows.items() if one.is_stored]:
+    if reads := run.source_rows.items():
         tree["source_rows"] = [[path, one.encode(writer.documents)] for path, one in reads]
     if run.key_renewal is not None:
         tree["key_renewal"] = run.key_renewal

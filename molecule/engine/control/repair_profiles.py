@@ -64,7 +64,8 @@ class _Analysis:
             lookup=self._lookup(),
             message_key=self._message_key(),
             has_forwarded_input=definition.trigger.capabilities.polls_cluster_queue,
-            has_watched_rows=definition.trigger.capabilities.delivers_rows_once,
+            has_watched_rows=definition.trigger.capabilities.delivers_rows_once
+            and not definition.trigger.capabilities.consumes_input,
             orders_writes=definition.batching.orders_writes,
             undoes=any(one.undo for one in self._every),
             compares_baseline=any(one.capabilities.compares_baseline for one in self._every),

@@ -15,6 +15,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Final
 
+from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.data.lists.document_lists import DocumentList, lineage
 from molecule.definition.analysis.record_safety import row_checks
 from molecule.definition.analysis.record_safety.record_risks import PACING_MS_MAX
@@ -27,10 +28,9 @@ from molecule.engine.state.run_state import Run
 from molecule.engine.state.source_rows import SourceRows
 from molecule.expression.field_paths import FieldPath
 from molecule.model.codec import payload
-from molecule.model.document import Document
+from molecule.model.document import Document, is_batch
 from molecule.model.effect import ErrorClass
 from molecule.model.naming.ids import DocumentId
-from molecule.repair.row_comparison import ROWS_MAX
 
 CHANGED_CODE: Final = "row_changed"
 _OUTAGE_MS_MIN: Final = 600_000
@@ -38,6 +38,7 @@ _OUTAGE_MS_MIN: Final = 600_000
 _MARK_CHECK_MS_MIN: Final = 100
 _MARK_CHECK_FACTOR: Final = 10
 """A loop that marks row by row spends at most a tenth of its time on new reads."""
+_LONG_LIST_ROWS: Final = 20_000
 _Read = tuple[RowCheck, SourceRows]
 
 
@@ -48,16 +49,23 @@ def keep_rows(run: Run, sequence: Sequence) -> None:
         if source.rows is not None or check.steps[-1].path != previous:
             continue
         source.rows = sequence.documents
-        # The cluster may delete a batch to which no checkpoint refers.
-        source.is_stored |= source.rows.has_batches
-        if not source.rows or (source.rows.count > ROWS_MAX and not (check.waits or check.mark)):
+        if not source.rows:
             del run.source_rows[check.steps[0].path]
 
 
-def store_rows(run: Run) -> None:
-    """Have checkpoints hold the rows from now on, because the next owner may start much later."""
-    for source in run.source_rows.values():
-        source.is_stored = True
+def keep_watched_rows(run: Run, inputs: tuple[Document, ...]) -> None:
+    """Keep the input of a new execution, if its watch has read it."""
+    facts, definition = run.facts, run.process.definition
+    if row_checks.WATCH not in definition.row_checks or not facts.checks_rows or facts.begins_at:
+        return
+    # An operator may have submitted the input, which then has no row.
+    names = (value_at(one.properties, (TRIGGER_PROPERTY, "name")) for one in inputs)
+    if definition.trigger.type in names or any(map(is_batch, inputs)):
+        # A repair has made its own comparison, which an operator may have overruled.
+        read_at_ms = facts.submitted_at_ms if facts.execution == facts.origin else run.now_ms
+        run.source_rows[row_checks.WATCH] = SourceRows(
+            DocumentList(), read_at_ms, DocumentList(inputs), is_delayed=True
+        )
 
 
 def on_wait_ended(run: Run, frame: Paused, *, is_timer: bool) -> None:
@@ -148,12 +156,15 @@ def holds_back_request(run: Run, frame: Effects) -> bool | Failure:
     reads = [
         (check, source)
         for check, source in _reads(run)
-        if frame.node.path in check.after_outages and source.is_stored
-        if source.has_waited or run.now_ms - source.read_at_ms >= _OUTAGE_MS_MIN
+        if frame.node.path in check.after_outages
+        if source.has_waited
+        or (source.is_delayed and run.now_ms - source.read_at_ms >= _OUTAGE_MS_MIN)
     ]
     if not reads:
         return False
-    return _waits_for_read(run, reads, frame) or (
+    # Reading a long list every minute would leave little time to send it.
+    is_long = any(source.rows and source.rows.count > _LONG_LIST_ROWS for _, source in reads)
+    return _waits_for_read(run, reads, frame, _OUTAGE_MS_MIN if is_long else PACING_MS_MAX) or (
         _failure(reads, frame.sequence.documents[frame.next]) or False
     )
 
@@ -220,8 +231,7 @@ def _waits_for_read(
 
 
 def _start_read(run: Run, check: RowCheck, source: SourceRows) -> Effects:
-    # With their own ids, the inputs would replace the `$parent` of the stored rows.
-    inputs = DocumentList(replace(one, id=DocumentId(f"{one.id}:again")) for one in source.inputs)
+    inputs = _with_new_ids(source.inputs)
     steps, stored = row_checks.repeated_steps(check, ()), source.rows or DocumentList()
     holder = Sequence(steps, inputs)
     holder.inner = source.reading = frame = Effects(holder, steps[0], verify_tries=source.tries)
@@ -231,6 +241,8 @@ def _start_read(run: Run, check: RowCheck, source: SourceRows) -> Effects:
     def start() -> None:
         rows = (one.value for one in run.lists.documents(stored))
         sequence.steps = row_checks.repeated_steps(check, rows)
+        if check.steps[0].path == row_checks.WATCH:
+            sequence.documents = _with_new_ids(run.lists.documents(stored))
         run.ready.append(sequence)
 
     if stored.has_batches:
@@ -242,30 +254,37 @@ def _start_read(run: Run, check: RowCheck, source: SourceRows) -> Effects:
 
 def _compare(run: Run, check: RowCheck, source: SourceRows, current: DocumentList) -> None:
     """Note the stored rows that have no equal among the current ones."""
-    fields = row_checks.used_fields(run.process.definition, check)
+    fields = row_checks.used_fields(run.process.definition, check.steps[-1])
     stored, key = source.rows or DocumentList(), check.mark.key if check.mark else ()
     # Equal rows are separate records, so each needs its own counterpart.
-    unmatched = Counter(_digest(row, fields) for row in run.lists.documents(current))
+    unmatched = Counter(digest(row, fields) for row in run.lists.documents(current))
     source.outdated, source.changed, keys = set(), set(), set[bytes]()
     for row in run.lists.documents(stored):
-        if unmatched[digest := _digest(row, fields)]:
-            unmatched[digest] -= 1
+        if unmatched[content := digest(row, fields)]:
+            unmatched[content] -= 1
         else:
             source.outdated.add(row.id)
-            keys.add(_digest(row, key))
+            keys.add(digest(row, key))
     if not key or not (keys or unmatched.total()):
         return
     # A change can move a row behind a query's limit. A request may lease its rows instead.
     if not (check.steps[0].spec.reads_current and current.count >= stored.count):
         keys.clear()
-    new = (row for row in run.lists.documents(current) if unmatched[_digest(row, fields)])
-    keys.update(_digest(row, key) for row in new)
+    new = (row for row in run.lists.documents(current) if unmatched[digest(row, fields)])
+    keys.update(digest(row, key) for row in new)
     # One mark may stand for several rows, such as the lines of an order.
-    source.changed = {row.id for row in run.lists.documents(stored) if _digest(row, key) in keys}
+    source.changed = {row.id for row in run.lists.documents(stored) if digest(row, key) in keys}
 
 
-def _digest(row: Document, fields: Iterable[FieldPath]) -> bytes:
-    content = payload.encode_value([value_at(row.value, path) for path in fields])
+def _with_new_ids(inputs: Iterable[Document]) -> DocumentList:
+    # With their own ids, the inputs would replace the `$parent` of the stored rows.
+    return DocumentList(replace(one, id=DocumentId(f"{one.id}:again")) for one in inputs)
+
+
+def digest(row: Document, fields: Iterable[FieldPath]) -> bytes:
+    """Return a digest of these fields, and of the key under which a watch has found the row."""
+    key = value_at(row.properties, (TRIGGER_PROPERTY, "key"))
+    content = payload.encode_value([key, *(value_at(row.value, path) for path in fields)])
     return hashlib.blake2b(content, digest_size=16).digest()
 
 
@@ -282,12 +301,12 @@ def _failure(reads: Iterable[_Read], document: Document) -> Failure | None:
     for check, source in reads:
         if source.outdated.isdisjoint(lineage(document.id)):
             continue
-        read = check.steps[0].path
+        path = check.steps[0].path
+        read = "the trigger" if path == row_checks.WATCH else f"step {path}"
         if source.problem is not None:
-            cause = source.problem.message
-            what = f"step {read} could not read the row again after the wait ({cause})"
+            what = f"{read} could not read the row again after the wait ({source.problem.message})"
         else:
-            what = f"the row has changed or left its source since step {read} read it"
+            what = f"the row has changed or left its source since {read} read it"
         message = (
             f"{what}, so it was not sent; discard this dead letter if the source is right, or use "
             "`molecule repair --rows stored` if the row is still owed as it was"

@@ -545,10 +545,9 @@ class Run:
     def _keep_inputs(self, sequence: Sequence) -> None:
         """Keep the inputs of a read that may be repeated, unless they are a long list."""
         path, inputs = sequence.steps[sequence.index].path, sequence.documents
-        check = self.process.definition.row_checks.get(path)
-        if check is not None and not inputs.has_batches and sequence.count == len(inputs):
-            is_stored = bool(check.waits or check.mark)
-            self.source_rows[path] = SourceRows(inputs, self.now_ms, is_stored=is_stored)
+        is_checked = path in self.process.definition.row_checks
+        if is_checked and not inputs.has_batches and sequence.count == len(inputs):
+            self.source_rows[path] = SourceRows(inputs, self.now_ms)
 
     def _is_counted_elsewhere(self, sequence: Sequence) -> bool:
         """Return True if the step's output repeats that of a streamed or distributed `foreach`."""

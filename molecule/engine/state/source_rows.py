@@ -18,8 +18,8 @@ class SourceRows:
     read_at_ms: int
     rows: DocumentList | None = None
     """None until the response has been split into rows."""
-    is_stored: bool = False
-    """Whether checkpoints hold the rows. Work that nothing has delayed does not pay for that."""
+    is_delayed: bool = False
+    """Whether another attempt or a watch has read them. Work that is only slow needs no check."""
     has_waited: bool = False
     """Whether an approval, a signal or a long timer has ended since the read."""
     tries: dict[str, int] = field(default_factory=dict)
@@ -69,7 +69,7 @@ class SourceRows:
             documents(tree["inputs"]),
             tree["at"],
             None if tree["rows"] is None else documents(tree["rows"]),
-            is_stored=True,
+            is_delayed=True,
             has_waited=tree["waited"],
             tries=dict(tree["tries"]),
         )

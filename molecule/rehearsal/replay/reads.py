@@ -154,8 +154,17 @@ class SharedReads:
         answer = self._answers[key]
         return replace(answer, step=step.path) if isinstance(answer, Failure) else answer
 
+    async def read(self, version: Version, item: PerformRequest) -> Reply | Failure:
+        """Send a short read that no other run shares. Raises `NotReplayable`."""
+        with (opened := self.readers[version]).in_use():
+            return await self._send(opened, item, None, None)
+
     async def _send(
-        self, opened: OpenedProcess, item: PerformRequest, rows: Rows | None, lists: LongLists
+        self,
+        opened: OpenedProcess,
+        item: PerformRequest,
+        rows: Rows | None,
+        lists: LongLists | None,
     ) -> Reply | Failure:
         step = item.step
         if self.services.overrides.get(f"{self.environment}/{step.connection}"):
@@ -166,7 +175,7 @@ class SharedReads:
             await _wait_for_turn((self.environment, step.connection), interval_s)
             self.sent, self.is_current = self.sent + 1, True
         reading = None
-        if reads_batches(item):
+        if lists is not None and reads_batches(item):
             redactors = opened.redactors_of(step)
             reading = ListReading(lists.store, redactors, lambda *_: None)
         timeout_s = item.timeout_ms / 1_000

@@ -122,3 +122,15 @@ async def test_neither_an_empty_nor_a_capped_page_ends_a_window():
         fake.respond({"error": {"message": "At is never null"}}, status=400)
         keys, _ = await poll(fake, {"after": ["2029-01-01T00:00:00Z"]}, 60)
     assert keys == [1, 2]
+
+
+async def test_an_entity_is_read_again_only_while_it_matches_the_filter(service):
+    reader = testing.make_trigger(
+        "{type: odata.watch, connection: c, entity_set: Items, timestamp: At, "
+        "key_properties: [No], filter: At le 5}"
+    ).row_reader()
+    request = reader.prepare(sdk.Document("0", {"No": 2}), None)
+    for rows, found in (({1: 1, 2: 1}, [2]), ({1: 1, 2: 9}, []), ({1: 1}, [])):
+        service.rows = rows
+        reply = await reader.perform(service.client, request, None)
+        assert [one["No"] for one in reply.values] == found

@@ -4,7 +4,9 @@ from contextlib import suppress
 
 import pytest
 
+from molecule import sdk
 from molecule.sdk import testing
+from molecule.sdk.http import standalone_call
 from molecule.sdk.testing.triggers import FakeTriggerContext, TriggerCrashed, TriggerIdle
 
 NOW_S = 1_800_000_000
@@ -94,3 +96,16 @@ async def test_polls_do_not_share_an_idempotency_key(crm, monkeypatch):
     monkeypatch.setattr(crm.client, "send", record_key)
     await testing.run_trigger(crm.client, watch(), testing.FakeCluster(), polls=2)
     assert len(set(keys)) == len(keys) > 1
+
+
+async def test_a_record_is_read_again_only_while_it_meets_the_condition(crm):
+    config = watch("""where: "Name = 'a' OR Name = 'b'" """)
+    crm.org.put("Account", {"Name": "a"})
+    id_ = crm.org.put("Account", {"Name": "b"})
+    watched = (await testing.run_trigger(crm.client, config)).values()[1]
+    reader = testing.make_trigger(config).row_reader()
+    stored = sdk.Document("0", watched, properties={sdk.TRIGGER_PROPERTY: {"id": id_}})
+    request = reader.prepare(stored, None)
+    assert (await reader.perform(crm.client, request, standalone_call())).values == (watched,)
+    crm.org.put("Account", {"Id": id_, "Name": "c"})
+    assert (await reader.perform(crm.client, request, standalone_call())).values == ()

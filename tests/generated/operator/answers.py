@@ -47,7 +47,9 @@ class Person:
         source = self.plan.source
         if "could not be read" in advice:
             await self._correct_line(name)
-        elif "if the stored input is still owed" in advice:  # Each change is paid.
+        elif re.search(
+            "if the (stored input is|rows are) still owed", advice
+        ):  # Each change is paid.
             await self._repair(name, rows="stored")
         elif "--rows current" in advice:  # No generated query selects a period.
             await self._repair(name, rows="current")

@@ -377,6 +377,13 @@ async def last_rows(client: Sql, table: str, order: Sequence[str], count: int) -
     ][::-1]
 
 
+async def rows_with_key(client: Sql, table: str, key: str, value: Any) -> TypedRows:
+    """Return the rows that have this key now. A view may repeat a key."""
+    (key,) = await stored_names(client, table, (key,))
+    async with _open_view(client, table, (key,)) as view:
+        return await view.rows([view.one_of(key, [value])], (key,), _KEYS_MAX)
+
+
 def _identity(value: Any) -> Any:
     """Return a value in the form that identifies rows, in which large integers are strings.
 

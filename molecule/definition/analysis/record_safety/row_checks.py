@@ -9,6 +9,9 @@ from dataclasses import replace
 from itertools import dropwhile
 from typing import Any, Final, Protocol, Self, runtime_checkable
 
+from molecule.component.config import Config
+from molecule.component.spec import Spec
+from molecule.config import Limits
 from molecule.definition.analysis import step_roles
 from molecule.definition.analysis.lineage import Lineage
 from molecule.definition.analysis.origins import PROPERTIES
@@ -24,8 +27,14 @@ from molecule.definition.process.model import (
 from molecule.definition.syntax.warning_codes import WarningCode
 from molecule.expression.field_paths import FieldPath
 from molecule.model.effect import Effect, WriteKind
+from molecule.model.naming.ids import StepId
 
+WATCH: Final = "$trigger"
+"""The path of the read that repeats a watch. No step can have it."""
 _REPLACING: Final = (WriteKind.OVERWRITE, WriteKind.DELETE, WriteKind.REPLACE)
+_WATCH_SPEC: Final = Spec(
+    summary="Read a watched row again.", effect=None, connection=True, reads_outside=True
+)
 
 
 @runtime_checkable
@@ -35,21 +44,50 @@ class _RepeatsChanges(Protocol):
         ...
 
 
-def plan(definition: ProcessDefinition) -> dict[str, RowCheck]:
-    """Return the check of each read whose rows can wait before they are sent, or are marked."""
-    checks = {}
-    for read in step_roles.nested(definition.steps):
-        if _is_repeatable(definition, read) and (steps := _steps_to_rows(definition, read)):
-            check = _check(definition, steps)
-            if check.after_waits or check.after_outages or check.mark:
-                checks[read.path] = check
-    return checks
+@runtime_checkable
+class _WatchesRows(Protocol):
+    def row_reader(self) -> object | None:
+        """Return an operation that outputs the row of an input, unless the row has left."""
+        ...
 
 
-def used_fields(definition: ProcessDefinition, check: RowCheck) -> list[FieldPath]:
+def plan(definition: ProcessDefinition, limits: Limits) -> dict[str, RowCheck]:
+    """Return the check of each read or watch whose rows can wait, or are marked as sent."""
+    reads = [
+        _steps_to_rows(definition, read)
+        for read in step_roles.nested(definition.steps)
+        if _is_repeatable(definition, read)
+    ]
+    if watch := watch_step(definition, limits):
+        reads.append((watch,))
+    checks = (_check(definition, steps) for steps in reads if steps)
+    return {x.steps[0].path: x for x in checks if x.after_waits or x.after_outages or x.mark}
+
+
+def watch_step(definition: ProcessDefinition, limits: Limits) -> StepNode | None:
+    """Return a step that reads each input's row again, if the trigger is a watch that can."""
+    trigger = definition.trigger
+    reader = trigger.component.row_reader() if isinstance(trigger.component, _WatchesRows) else None
+    if reader is None or trigger.connection is None:
+        return None
+    return StepNode(
+        *(StepId(WATCH), WATCH, trigger.type, "", _WATCH_SPEC, "operation"),
+        *(reader, Config({}), trigger.place),
+        connections=(trigger.connection,),
+        timeout_ms=limits.operation_timeout_default_ms,
+        may_wait_for_target=True,
+    )
+
+
+def _after(definition: ProcessDefinition, read: StepNode) -> list[StepNode]:
+    top = definition.steps
+    return list(step_roles.nested(top) if read.path == WATCH else step_roles.after(top, read.path))
+
+
+def used_fields(definition: ProcessDefinition, read: StepNode) -> list[FieldPath]:
     """Return the fields of a row that later steps use. The empty path is the whole row."""
-    later = list(step_roles.after(definition.steps, check.steps[-1].path))
-    lineage, used = _lineage_of_rows(definition, check.steps[-1]), set[FieldPath]()
+    later = _after(definition, read)
+    lineage, used = _lineage_of_rows(definition, read), set[FieldPath]()
     for step in later:
         keys = (step.when, step.once_key, step.effect_key, step.record_key, step.source_version)
         if step.is_block:
@@ -61,7 +99,7 @@ def used_fields(definition: ProcessDefinition, check: RowCheck) -> list[FieldPat
 
 def _lineage_of_rows(definition: ProcessDefinition, last: StepNode) -> Lineage:
     """Return the lineage in which the output of a step is the input."""
-    later = list(step_roles.after(definition.steps, last.path))
+    later = _after(definition, last)
     paths = {one.path for one in later}
     outermost = tuple(one for one in later if one.path.rpartition("/")[0] not in paths)
     return Lineage(replace(definition, steps=outermost))
@@ -132,7 +170,7 @@ def _steps_to_rows(definition: ProcessDefinition, read: StepNode) -> tuple[StepN
 
 def _check(definition: ProcessDefinition, steps: tuple[StepNode, ...]) -> RowCheck:
     top, connection = definition.steps, steps[0].connection
-    later = list(step_roles.after(top, steps[-1].path))
+    later = _after(definition, steps[-1])
     # A child execution does not have the rows as they were read.
     spread = [one for one in later if one.is_block and one.capabilities.spread]
     later = [x for x in later if not any(step_roles.is_inside(x.path, one) for one in spread)]

@@ -82,13 +82,6 @@ class CaseReader:
         self.history = RunHistory(sources, self.family, cache)
         self._families: dict[str, Family] = {}
         self._pasts: dict[str, tuple[View | None, PastEffects]] = {}
-        self._strict: dict[str, bool] = {}
-
-    async def is_strict(self, environment: str) -> bool:
-        """Return whether an environment is strict."""
-        if environment not in self._strict:
-            self._strict[environment] = await self._sources.is_strict(environment)
-        return self._strict[environment]
 
     async def family(self, origin: str) -> Family:
         """Return the executions with this origin."""

@@ -31,7 +31,7 @@ from molecule.repair.row_comparison import ROWS_MAX, Outdated
 _AT_ONCE: Final = 100
 _RECORDS_MAX: Final = 300_000
 _RESEND_WINDOW_MS: Final = 3_600_000
-"""How long before an input a strict environment looks for an earlier delivery of it."""
+"""How long before an input a repair looks for an earlier delivery of it."""
 _RECORD_KEY: Final = re.compile(r"[0-9a-f]{16}")
 """The concurrency key that `with_default_order` gives the events of one record."""
 
@@ -191,8 +191,7 @@ async def outdated_writes(
     if first is None or stored is None:
         return tuple(Outdated(path, "", "", is_certain=False) for path in steps)
     age = _input_of(first).age
-    is_strict = await cases.is_strict(subject.owner[0])
-    await index.load(max(age[0] - _RESEND_WINDOW_MS * is_strict, 0), cases.seen_index)
+    await index.load(max(age[0] - _RESEND_WINDOW_MS, 0), cases.seen_index)
     if not index.is_complete(age[0]):
         return tuple(Outdated(path, "", "", is_certain=False) for path in steps)
     is_newest = index.newest.age <= age
@@ -203,7 +202,7 @@ async def outdated_writes(
     if not (newer.same_label or any(has_keys.values())):
         return ()
     own = await index.records_of(keys, profile, _input_of(stored))
-    if own.is_unknown and is_newest and not is_strict:
+    if own.is_unknown and is_newest:
         return ()
     if own.is_unknown:
         whole = (Outdated(path, "", stored["id"], is_certain=False) for path in steps)
@@ -228,6 +227,38 @@ async def outdated_writes(
         still_owed = replace(own, records=list(filter(owed, own.records)))
         outdated += _uncompared(still_owed, steps, keys.unknown[1])
     return tuple(map(owed.locate, outdated))
+
+
+async def has_newer_input(sources: RepairSources, cases: CaseReader, subject: Subject) -> bool:
+    """Return whether `outdated_writes` has seen a later input with the same key of the trigger."""
+    index, case = cases.index(InputIndex, subject.owner), subject.case
+    first = await sources.view(case.origin) if subject.view else None
+    if index is None or first is None or (case.former_profile or case.profile).is_ordered:
+        return False
+    return index.with_label(first["concurrency_key"], _input_of(first).age) is not None
+
+
+async def is_all_sent(
+    sources: RepairSources, cases: CaseReader, subject: Subject, plan: Plan, steps: Sequence[str]
+) -> bool:
+    """Return whether the keys of `once_per` keep every record of a plan from these steps."""
+    case, profile = subject.case, subject.case.profile
+    index = cases.index(InputIndex, subject.owner)
+    if (
+        index is None
+        or subject.view is None
+        or not all(profile.steps[x].has_once_per for x in steps)
+    ):
+        return False
+    family = await cases.family(case.origin)
+    if (stored := await sources.view(family.reader_of(case.execution))) is None:
+        return False
+    keys = await index.keys(subject.version.id, profile)
+    own = await index.records_of(keys, profile, _input_of(stored))
+    if own.is_unknown or own.is_partial or not {x.step for x in own.records}.issuperset(steps):
+        return False
+    owed = _OwedRecords(sources.state(), subject, plan, own, family)
+    return not any(owed(one) for one in own.records if one.step in steps)
 
 
 def _uncompared(own: InputRecords, steps: Sequence[str], execution: str) -> list[Outdated]:

@@ -26,7 +26,8 @@ from molecule.node.actions.repair.sources import (
 from molecule.node.operation_handlers import View
 from molecule.node.submission.submitter import Submitter
 from molecule.repair import newer_inputs, planner, source_changes, unconfirmed_inputs
-from molecule.repair.facts import Plan, RepairRequest, Rows, Way
+from molecule.repair.facts import Case, Plan, RepairRequest, Rows, Way
+from molecule.repair.row_comparison import WatchedRows
 from molecule.storage.row_types import DeadLetterRow
 from molecule.support.sized_cache import SizedCache
 from molecule.wire.v1 import door_pb2 as d
@@ -182,8 +183,7 @@ class Planning:
                 )
         if subject.view is not None and planner.needs_whole(case, request):
             whole = await self._whole(subject)
-        is_strict = await self.cases.is_strict(subject.owner[0])
-        case = replace(case, whole=whole.case if whole else None, is_strict=is_strict)
+        case = replace(case, whole=whole.case if whole else None)
         plan = planner.plan(case, request)
         if self.reads and (steps := source_changes.unclear_writes(case, plan)):
             case = replace(case, overtaken=await self.reads.overtaken(subject, steps))
@@ -199,9 +199,28 @@ class Planning:
             )
             case = replace(case, outdated=outdated)
             plan = planner.plan(case, request) if outdated else plan
-            is_dispatched = await self._is_dispatched(subject)
-            plan = unconfirmed_inputs.review(case, request, plan, is_dispatched=is_dispatched)
+            plan = await self._confirmed(subject, case, request, plan)
         return subject, plan
+
+    async def _confirmed(
+        self, subject: Subject, case: Case, request: RepairRequest, plan: Plan
+    ) -> Plan:
+        """Return the plan, or a question if its input may have been cancelled unnoticed."""
+        if not (steps := newer_inputs.exposed_steps(case, request, plan)):
+            return plan
+        rows = WatchedRows()
+        if self.reads and (case.former_profile or case.profile).has_watched_rows:
+            rows = await self.reads.watched_rows(subject)
+        if rows.has_changed and await input_index.has_newer_input(
+            self.sources, self.cases, subject
+        ):
+            rows = WatchedRows()  # The keys have shown whether the change is a record of its own.
+        is_dispatched = await self._is_dispatched(subject)
+        reviewed = unconfirmed_inputs.review(case, plan, steps, rows, is_dispatched=is_dispatched)
+        is_needless = reviewed.way is Way.ASK and await input_index.is_all_sent(
+            self.sources, self.cases, subject, plan, steps
+        )
+        return plan if is_needless else reviewed
 
     async def _is_dispatched(self, subject: Subject) -> bool:
         """Return whether other executions have supplied the input, or may have."""

@@ -26,6 +26,7 @@ from molecule.repair.row_comparison import (
     OfferedWrites,
     PlannedWrite,
     Preview,
+    WatchedRows,
 )
 from molecule.repair.source_changes import Check
 from molecule.storage.row_types import DeadLetterRow
@@ -114,7 +115,10 @@ class SourceReads:
             if more := [write for one in taken if one.at_ms >= since_ms for write in one.writes]:
                 offered = OfferedWrites([*current.writes, *more])
             written = await self._written_since(subject, since_ms)
-            problem = problem or ("" if any(x.writes for x in stored) else "none of them is stored")
+            # Such a run has only dead letters left, and the repair of each compares its own row.
+            has_ended = case.ran_to_end and source and case.past.passed[source.step] and not stored
+            if not (problem or has_ended or any(one.writes for one in stored)):
+                problem = "none of them is stored"
         difference = row_comparison.compare(
             (write for one in stored for write in one.writes),
             offered,
@@ -123,6 +127,19 @@ class SourceReads:
             is_delivered=partial(self._is_delivered, subject, plan, steps, written),
         )
         return replace(difference, unknown=problem)
+
+    async def watched_rows(self, subject: Subject) -> WatchedRows:
+        """Return whether the source still has the rows with which a watch started the failure."""
+        content = await self.sources.input(subject.case.origin) if subject.view else subject.content
+        if not content:
+            return WatchedRows(problem="their input was purged")
+        if len(content) > previews.INPUT_BYTES_MAX:
+            return WatchedRows(problem="they are too large")
+        task, files = Task.CHECK_WATCHED_ROWS, {"input": content}
+        answer = await previews.ask(
+            self.sources, subject.owner, subject.version.id, task, {}, files
+        )
+        return WatchedRows(problem=answer) if isinstance(answer, str) else WatchedRows(**answer)
 
     async def overtaken(self, subject: Subject, steps: Sequence[str]) -> tuple[str, ...]:
         """Return the steps whose records, after a new read, a newer input has written."""

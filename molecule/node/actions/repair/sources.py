@@ -10,7 +10,6 @@ from pydantic import TypeAdapter
 
 from molecule.cluster.rules.executions import resume_points
 from molecule.cluster.state.cluster_state import ClusterState, Version
-from molecule.definition.resources import environment_codec
 from molecule.engine.protocol.failures import APPLIED_CODES, RESULT_KEPT_CODE, is_refusal
 from molecule.model.effect import PARTIAL_CODES
 from molecule.model.encoding.dead_letter_origin import decode_origin
@@ -107,11 +106,6 @@ class RepairSources:
         """Return an execution's encoded input, or None if it was purged."""
         row = await self.store.payload(execution, "input")
         return await self.payloads.read_row(row) if row else None
-
-    async def is_strict(self, environment: str) -> bool:
-        """Return whether an environment is strict."""
-        row = await self.store.payload(f"environment/{environment}", "settings")
-        return row is not None and environment_codec.is_strict(await self.payloads.read_row(row))
 
     async def resume_point(self, execution: View) -> c.ResumePoint | None:
         """Return what a failed execution has stored about its position."""

@@ -43,7 +43,7 @@ async def test_a_row_that_fails_alone_is_appended_and_sent_once(lists):
     await lists.run(state="FAILED")
     lists.refused = set()
     await lists.run()
-    await lists.repair()
+    await lists.repair(rows="stored")
     assert (appended(lists), lists.sent()) == (lists.rows("invoices"), [2, 3, 4, 5, 1])
 
 

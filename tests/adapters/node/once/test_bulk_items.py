@@ -48,9 +48,9 @@ async def totals(bank, name):
     return counts["delivered"], counts["rejected"], counts["unexplained"]
 
 
-async def repair_in_stages(bank):
+async def repair_in_stages(bank, **options):
     for bank.refused in ({1, 2}, {1}, set()):
-        outcome = await bank.node.bulk("repair", {"process": "job"})
+        outcome = await bank.node.bulk("repair", {"process": "job"}, **options)
         assert sorted(bank.sent()) == [one for one in ALL if one not in bank.refused], str(outcome)
 
 
@@ -127,7 +127,7 @@ async def test_the_refused_changes_of_a_diff_are_delivered_once(bank):
     await bank.apply(READ, changes, COMBINE, send(f"{ITEMS}, on_error: dead_letter"))
     await bank.run()
     await bank.run()
-    await repair_in_stages(bank)
+    await repair_in_stages(bank, rows="stored")
     await bank.run()
     assert sorted(bank.sent()) == ALL
 

@@ -90,7 +90,7 @@ async def test_the_next_run_does_not_repeat_a_redrive(shop):
     shop.refused = {("pay", 2)}
     await shop.run()
     shop.refused = set()
-    await shop.node.bulk("redrive")
+    await shop.node.bulk("redrive", rows="stored")
     assert sorted(shop.sent()) == ALL
     await shop.run()
     assert sorted(shop.sent()) == ALL
@@ -206,5 +206,5 @@ async def test_a_request_of_a_cancelled_run_is_repeated_only_by_an_operator(shop
     await shop.run()
     await shop.repair()
     assert (shop.sent(), await shop.dead_letters()) == (ALL, ["change_may_repeat"])
-    await shop.repair(repeat=True)
+    await shop.repair(repeat=True, rows="stored")
     assert shop.sent() == [*ALL, 2]

@@ -283,10 +283,30 @@ class Player(Commands):
             except NotFound:
                 return
             refused = [item for item in items if item["outcome"] != "done"]
+            if await self._confirm_forwarded(refused):
+                continue
             if refused and not any(item.get("execution") for item in items):
                 await self._take_over(refused[0])
                 await self._dismiss(refused[0]["item"])
         raise AssertionError(f"stuck: repairs do not end: {items}")
+
+    async def _confirm_forwarded(self, refused):
+        """Answer that inputs from a queue or a parent are still owed. Return whether any ran."""
+        has_started = False
+        for item in refused:
+            if "through a queue or another execution" in item["detail"]:
+                name = item["item"]
+                with contextlib.suppress(Conflict, NotFound):
+                    if "." in name:
+                        await self.node.act("redrive", name, rows="stored")
+                    else:
+                        (answer,) = await self.node.bulk(
+                            "repair", {"execution": name}, rows="stored"
+                        )
+                        if answer["outcome"] != "done":
+                            continue
+                    has_started = True
+        return has_started
 
     async def _take_over(self, item):
         """Leave an item's changes to a person. They may be missing, but never repeated."""

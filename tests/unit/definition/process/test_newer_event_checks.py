@@ -35,7 +35,7 @@ def errors(trigger, steps, options=""):
 
 
 @pytest.mark.parametrize("wait", [ASK, SIGNAL, TIMER])
-@pytest.mark.parametrize("trigger", [TABLE, HOOK, HOOK.replace("key: id", "key: '[shop, id]'")])
+@pytest.mark.parametrize("trigger", [HOOK, HOOK.replace("key: id", "key: '[shop, id]'")])
 def test_the_refusal_names_a_line_that_settles_it(trigger, wait):
     steps = [DUE, wait, PAY]
     (error,) = errors(trigger, steps)
@@ -49,37 +49,39 @@ def test_the_refusal_names_a_line_that_settles_it(trigger, wait):
 @pytest.mark.parametrize(
     "trigger",
     [
-        "{type: salesforce.watch, connection: crm, object: Account, fields: [Name]}",
+        TABLE,
+        TABLE[:-1] + ", per: batch}",
+        "{type: salesforce.watch, connection: crm, object: Account, fields: [Name], where: A = 1}",
         "{type: odata.watch, connection: erp, entity_set: A, timestamp: t, key_properties: [a, b]}",
     ],
 )
-def test_the_watch_of_an_application_names_its_key(trigger):
-    (error,) = errors(trigger, [ASK, PAY])
-    assert not errors(trigger, [ASK, PAY], *re.findall("`(options: .*?)`", error.hint))
+def test_a_watch_that_can_read_its_rows_again_needs_no_line(trigger):
+    assert not errors(trigger, [DUE, ASK, PAY])
+
+
+def test_replacing_does_not_settle_rows_that_a_watch_cannot_compare():
+    options = "options: {concurrency: {by: $trigger.key}, overlap: replace}"
+    steps = ["{id: all, type: combine}", TIMER, keyed("$[0].id")]
+    assert [one.code for one in check(f"{TABLE}\n{options}", steps).faults] == ["stale_record"]
 
 
 @pytest.mark.parametrize(
     ("trigger", "steps", "refused"),
     [
-        (TABLE, [ASK, PAY, TAKE], ["pay"]),
-        (TABLE, [ASK, LOOK_UP, PAY], ["pay"]),
-        (TABLE, [ASK, STORE, PAY], ["pay"]),
-        (TABLE, [DUE, ASK, STORE], ["put"]),
+        (HOOK, [ASK, PAY, TAKE], ["pay"]),
+        (HOOK, [ASK, LOOK_UP, PAY], ["pay"]),
+        (HOOK, [ASK, STORE, PAY], ["pay"]),
+        (HOOK, [DUE, ASK, STORE], ["put"]),
         (HOOK, [TAKE, ASK, PAY], ["pay"]),
         (HOOK, [TIMER, "{id: go, type: dispatch, process: other}"], ["go"]),
-        (TABLE, [ASK, STORE], []),
+        (HOOK, [ASK, STORE], []),
         (TABLE, [ASK, AGAIN, PAY], []),
         (HOOK, [ASK, AGAIN, PAY], []),
         (TABLE, [TAKE, ASK, PAY], []),
-        (TABLE, [PAY, ASK], []),
-        (TABLE, ["{id: pace, type: wait, for: 1s}", PAY], []),
+        (HOOK, [PAY, ASK], []),
+        (HOOK, ["{id: pace, type: wait, for: 1s}", PAY], []),
         (HOOK.replace(", record_key: id", ""), [ASK, PAY], []),
     ],
 )
 def test_only_a_write_that_can_send_a_withdrawn_state_is_refused(trigger, steps, refused):
     assert [one.where for one in errors(trigger, steps)] == refused
-
-
-def test_a_process_whose_mark_would_cancel_its_later_writes_is_told_to_read_again():
-    (error,) = errors(TABLE, [DUE, ASK, TAKE, PAY])
-    assert error.hint.startswith("read the record again")

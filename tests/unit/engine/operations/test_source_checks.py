@@ -7,6 +7,7 @@ import pytest
 from molecule.component.contract import Reply
 from molecule.config import Limits
 from molecule.definition.process.parser import parse_process
+from molecule.engine.operations import source_checks
 from molecule.engine.protocol.events import RequestFailed, RequestPerformed
 from molecule.engine.protocol.failures import Failure
 from molecule.model.effect import ErrorClass
@@ -178,11 +179,19 @@ def test_rows_that_are_fresh_taken_sent_or_accepted_are_not_read_again(steps, do
     assert (execution.outcome(), execution.reads) == (AS_READ, 1)
 
 
-def test_undisturbed_work_stores_no_rows():
-    execution = Payments(READ, PAY, MARK)
-    execution.outcome()
-    assert execution.kept.position
-    assert b"source_rows" not in execution.kept.position
+@pytest.mark.parametrize("point", range(1, 16))
+def test_rows_are_checked_after_a_failover_and_then_an_outage(point):
+    execution = Payments(READ, LOOK_UP, PAY, down="pay", minutes=180, crash=at_points([point]))
+    while execution.run().state == "IN_DOUBT":
+        for key in list(execution.kept.intents):
+            execution.answer(key, "not_done")
+    assert sorted(execution.paid) == ["1", "4"]
+
+
+def test_a_long_list_is_checked_after_an_outage(monkeypatch):
+    monkeypatch.setattr(source_checks, "_LONG_LIST_ROWS", 2)
+    execution = Payments(READ, PAY, minutes=180)
+    assert (execution.outcome(), execution.reads) == (CHECKED, 2)
 
 
 @pytest.mark.parametrize("point", range(40))

@@ -295,27 +295,25 @@ async def test_a_copy_to_the_source_database_is_not_taken_for_a_mark(billing, sh
     assert billing.paid == []
 
 
-@pytest.mark.parametrize("strict", [False, True])
-async def test_a_dead_letter_of_diff_is_not_paid_unnoticed(billing, strict):
+async def test_a_dead_letter_of_diff_is_not_paid_unnoticed(billing):
     changes, row = "{id: changes, type: diff, by: id}", "{id: row, type: map, to: value}"
     pay = with_(PAY, f"{SET_ASIDE}, once_per: {{payment: id}}")
-    await billing.deploy(READ, changes, row, pay, strict=strict)
+    await billing.deploy(READ, changes, row, pay)
     await billing.run(refused=[2])
     billing.sql("DELETE FROM invoices WHERE id = 2")
     fields = {"action": "redrive", "filter": {"process": "job"}}
     line = (await billing.node.act("begin_bulk", "", plan=True, **fields))["effects"][0]
     assert source_changes.UNCONFIRMED in line
-    for rows in ({}, {"rows": "current"}) if strict else ():
+    for rows in ({}, {"rows": "current"}):
         await billing.node.bulk("redrive", **rows)
         assert billing.paid == [1, 3, 4]
-    await billing.node.bulk("redrive", **{"rows": "stored"} if strict else {})
+    await billing.node.bulk("redrive", rows="stored")
     assert billing.paid == ALL
 
 
-@pytest.mark.parametrize("strict", [False, True])
 @pytest.mark.parametrize("cause", ["long list", "failed read"])
-async def test_a_new_read_without_a_comparison_is_noticed(billing, monkeypatch, cause, strict):
-    await billing.deploy(READ, stopping(PUT), strict=strict)
+async def test_a_new_read_without_a_comparison_is_noticed(billing, monkeypatch, cause):
+    await billing.deploy(READ, stopping(PUT))
     if cause == "long list":
         monkeypatch.setattr(source_changes, "ROWS_MAX", 3)
         await billing.run(refused=ALL)
@@ -324,17 +322,15 @@ async def test_a_new_read_without_a_comparison_is_noticed(billing, monkeypatch, 
         await billing.run()
         billing.sql("ALTER TABLE archive RENAME TO invoices")
     billing.sql("UPDATE invoices SET id = id + 4")
-    await billing.deploy(READ, with_(stopping(PUT), "timeout: 9s"), strict=strict)
+    await billing.deploy(READ, with_(stopping(PUT), "timeout: 9s"))
     line = (await billing.plan())["effects"][0]
-    assert ("--rows current" if strict else "stay undelivered") in line
-    assert len(await billing.repair()) == strict
-    assert billing.paid == ([] if strict else [5, 6, 7, 8])
-    if strict:
-        assert (await billing.repair(rows="current"), billing.paid) == ([], [5, 6, 7, 8])
+    assert "--rows current" in line
+    assert (len(await billing.repair()), billing.paid) == (1, [])
+    assert (await billing.repair(rows="current"), billing.paid) == ([], [5, 6, 7, 8])
 
 
-async def test_a_strict_environment_does_not_ask_about_confirmed_rows(billing):
-    await billing.deploy(*PAYING["set aside"], strict=True)
+async def test_confirmed_rows_need_no_answer(billing):
+    await billing.deploy(*PAYING["set aside"])
     await billing.run(refused=[2])
     assert (await billing.repair(), billing.paid) == ([], ALL)
 

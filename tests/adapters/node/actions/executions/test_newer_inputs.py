@@ -167,8 +167,8 @@ async def test_a_late_resend_after_a_change_is_a_question(feed, kind, change):
     assert (await feed.billing.repair(rows="stored"), feed.payments) == ([], [(1, 10)])
 
 
-async def test_a_strict_environment_notices_a_late_resend_that_is_repaired_alone(feed):
-    await feed.deploy("webhook", *PAYING["set aside"], strict=True)
+async def test_a_late_resend_that_is_repaired_alone_is_a_question(feed):
+    await feed.deploy("webhook", *PAYING["set aside"])
     for one in (row(1), row(1, paid=1), row(1)):
         await feed.deliver(one, refused=[1])
     newest = (await feed.billing.node.read("deadletters"))["items"][0]

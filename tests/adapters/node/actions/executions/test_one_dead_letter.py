@@ -121,7 +121,7 @@ async def test_a_row_that_fails_before_its_write_has_one_dead_letter(billing):
         assert await open_letters(billing) == [{"id": 2, "price": 10}]
     billing.sql("UPDATE invoices SET price = 11 WHERE id = 2")
     await billing.run()
-    assert (await billing.repair(), billing.paid) == ([], [*ALL, 5, 6, 7])
+    assert (await billing.repair(rows="current"), billing.paid) == ([], [*ALL, 5, 6, 7])
     assert await billing.open_failures() == 0
 
 

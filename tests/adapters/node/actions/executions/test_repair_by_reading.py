@@ -195,15 +195,15 @@ async def test_only_an_operator_closes_a_failure_whose_rows_have_left(billing, r
 
 
 @pytest.mark.parametrize(
-    ("kind", "has_read", "warns"),
+    ("kind", "has_read", "asks"),
     [("key", False, True), ("key", True, False), ("cursor with a key", False, False)],
 )
-async def test_the_plan_of_a_new_read_warns_if_rows_may_be_missing(billing, kind, has_read, warns):
+async def test_the_plan_of_a_new_read_asks_if_rows_may_be_missing(billing, kind, has_read, asks):
     await deploy(billing, kind)
     billing.sql(f"ALTER TABLE invoices RENAME price TO {'price' if has_read else 'cost'}")
     await billing.run(refused=ALL)
     billing.sql(f"ALTER TABLE invoices RENAME {'price' if has_read else 'cost'} TO price")
-    assert ("stay undelivered" in (await billing.plan())["effects"][0]) is warns
+    assert ("--rows current" in (await billing.plan())["effects"][0]) is asks
 
 
 @pytest.mark.parametrize("has_later_run", [False, True])
