@@ -577,10 +577,10 @@ class Http:
             raise _no_response_error("timed_out", "timed out", state) from None
         except (aiohttp.ClientConnectorCertificateError, aiohttp.ClientConnectorSSLError) as error:
             # Must precede the next clause, because certificate errors are also `ValueError`s.
-            refusal = _not_sent_error(f"TLS: {error_text.describe(error)}", state)
+            rejection = _not_sent_error(f"TLS: {error_text.describe(error)}", state)
             # A record's own URL or a redirect may lead to another server than the connection's.
             is_own = not (state.is_foreign or state.sent)
-            raise refusal.blaming(Blame.CONNECTION if is_own else Blame.RECORD) from None
+            raise rejection.blaming(Blame.CONNECTION if is_own else Blame.RECORD) from None
         except aiohttp.RedirectClientError:
             # The error quotes the URL, which may be signed.
             raise _not_sent_error("a redirect has no valid HTTP URL", state) from None

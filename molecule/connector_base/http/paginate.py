@@ -306,8 +306,8 @@ class BasePaginate(CoreCapabilities, NormalizesRequests):
             reply = await self._reply([], {}, progress, call=call, load=load)
             return _before_probes(reply, page, page["probes"][1:])
         if page.get("checks_offsets"):
-            items = await self._items_at(client, page, 1, call)
-            repeats = int(probes.counts_from_one(items, page["start"], progress))
+            probed = await self._items_at(client, page, 1, call)
+            repeats = int(probes.counts_from_one(probed, page["start"], progress))
             return await self._again(
                 {**page, "checks_offsets": False, "repeats": repeats}, call, load
             )

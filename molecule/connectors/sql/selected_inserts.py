@@ -95,6 +95,6 @@ async def _count(
         insert = parse(statement.text) or insert
     savepoint = await connection.begin_nested()
     counting = statement.rewritten(insert.counting_sql)
-    ((count,),) = await dialect.run_statement(connection, counting, values)
+    ((count,),) = (await dialect.run_statement(connection, counting, values)).fetchmany(1)
     await savepoint.rollback()
     return int(count)

@@ -324,7 +324,7 @@ class ExtraRows:
 
     def judge_footer(self, tail: Sequence[TextRow], sums: ColumnSums) -> dict[int, str]:
         """Return verdicts for the last rows, by line. `sums` has all rows before them."""
-        has_footer, verdicts = self.may_have_footer(tail), {}
+        has_footer, verdicts = self.may_have_footer(tail), dict[int, str]()
         for at, (line, fields) in enumerate(tail):
             if has_footer and self._ends_table(tail, at):
                 verdict = self._judge_totals(tail, at, sums) or self._judge_trailer(tail, at, sums)

@@ -62,7 +62,7 @@ def differing_types(columns: Mapping[str, Column]) -> list[OwnTypes]:
         return []
     kinds = {name: _of_cells(column) for name, column in columns.items()}
     distinct = [set(one) for one in kinds.values()]
-    if all(len(one) < 2 for one in distinct) or all(map(_CANDIDATES.keys().isdisjoint, distinct)):
+    if all(len(one) < 2 for one in distinct) or all(x.isdisjoint(_CANDIDATES) for x in distinct):
         return []
     return [
         {name: own for name, own in zip(kinds, row, strict=True) if own is not None}
