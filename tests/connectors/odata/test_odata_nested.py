@@ -71,7 +71,7 @@ async def test_expanded_collections_are_read_to_their_end(fake, verb):
 
 @pytest.mark.parametrize("verb", ["query", "get"])
 async def test_a_decimal_property_is_a_number_in_expressions(fake, verb):
-    order = {"Open": "0.00", "Code": "0"} | nested(
+    order = {"Open": "0.00", "Code": "000"} | nested(
         fake, "Lines", [{"Net": "0.10"}, {"Net": "0.20"}]
     )
     fake.respond(page(fake, [order]) if verb == "query" else {"d": order} if fake.is_v2 else order)
