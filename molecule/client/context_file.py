@@ -6,7 +6,7 @@ import json
 import os
 import ssl
 from collections.abc import Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, Final
 from urllib.parse import urlsplit
@@ -104,21 +104,53 @@ class Context:
 
 
 def find(named: Path | None, *, start: Path) -> Context:
-    """Find and load the context file that describes how to connect to a cluster.
+    """Return the context of `named`, of the variables, or of the file that `locate` finds.
 
-    Use the path `named` if it is given. Otherwise use the cluster in `MOLECULE_URL` and
-    `MOLECULE_CA` if both are set and `MOLECULE_CONTEXT` is not, or the file that `locate` finds.
+    Invariant: if `MOLECULE_URL` is set, the result has exactly those URLs. They get a context's CA
+    and token only if that context lists them.
     """
-    urls, ca = os.environ.get(URL_VARIABLE), os.environ.get(CA_VARIABLE)
-    if urls and ca and named is None and not os.environ.get(CONTEXT_VARIABLE):
-        return from_urls(urls.split(","), Path(ca), source=f"{URL_VARIABLE} and {CA_VARIABLE}")
+    if named is None and (selected := _destination(CONTEXT_VARIABLE)):
+        named = Path(selected)
+    listed, ca = _destination(URL_VARIABLE), os.environ.get(CA_VARIABLE)
+    urls = tuple(url.strip().rstrip("/") for url in listed.split(",")) if listed else ()
+    if urls and ca and named is None:
+        return from_urls(urls, Path(ca), source=f"{URL_VARIABLE} and {CA_VARIABLE}")
     path = named or locate(start)
     if path is not None:
-        return load(path)
+        context = load(path)
+        if others := [url for url in urls if url not in context.urls]:
+            raise _unusable_url(others[0], context.source, is_named=named is not None)
+        return replace(context, urls=urls) if urls else context
+    if urls:
+        raise _unusable_url(urls[0], "any context", is_named=False)
     raise ContextError(
         "no cluster context found",
         why=f"there is no {DEFAULT_CONTEXT_PATH} in {start} or any parent folder",
         hint=_NO_CONTEXT_HINT,
+        is_usage=True,
+    )
+
+
+def _destination(variable: str) -> str | None:
+    """Return a variable that selects a cluster. An empty one must not fall back to another."""
+    text = os.environ.get(variable)
+    if text is not None and not text.strip():
+        raise ContextError(
+            f"{variable} is empty",
+            why="the command would go to the default cluster; a shell variable may be unset",
+            hint=f"give {variable} a value, or unset it",
+            is_usage=True,
+        )
+    return text
+
+
+def _unusable_url(url: str, source: str, *, is_named: bool) -> ContextError:
+    own = f"set {CA_VARIABLE} to its cluster's CA certificate, and {TOKEN_VARIABLE} to its token"
+    first = f"select no context (--context or {CONTEXT_VARIABLE}), " if is_named else ""
+    return ContextError(
+        f"cannot use {URL_VARIABLE}",
+        why=f"{url} is not in {source}, and a context's CA and token apply only to its own URLs",
+        hint=f"to use this URL, {first}{own}\nor unset {URL_VARIABLE}",
         is_usage=True,
     )
 
