@@ -18,7 +18,7 @@ from cyclopts import App, Group, Parameter
 from cyclopts.exceptions import CycloptsError, MissingArgumentError
 
 from molecule import __version__
-from molecule.cli.client import linux_commands
+from molecule.cli.client import linux_commands, missed_sites
 from molecule.cli.client.failures import ExitCode, Failure, from_context_error, from_error
 from molecule.client.errors import ContextError
 from molecule.model import error_text
@@ -361,8 +361,9 @@ def _run(tokens: list[str]) -> int:
     try:
         check_ansible_conflict()
         linux_commands.check(tokens)
-        result = app(tokens, exit_on_error=False, print_error=False)
-        sys.stdout.flush()
+        with missed_sites.failing():
+            result = app(tokens, exit_on_error=False, print_error=False)
+            sys.stdout.flush()
     except KeyboardInterrupt:
         print("stopped", file=sys.stderr)
         return ExitCode.INTERRUPTED

@@ -51,6 +51,8 @@ class ApiRequest(Generic[Model_co]):
     """Whether the key was generated for this request, so that no earlier one can have used it."""
     is_download: bool = False
     """Whether a successful response is a file, whose bytes are returned instead of parsed."""
+    rolls_out: bool = False
+    """Whether a hub's change reaches the sites, although the response describes only the hub."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -14,6 +14,7 @@ from molecule.cli.client.disk_scrub import wait_for_scrub
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.options import SHARED, CommonOptions, checked_filters, confirm
 from molecule.client import routes
+from molecule.model.hybrid.link_call_types import HUB
 from molecule.model.responses.erasure import PINNED_UPLOADS
 
 _Repeated = Annotated[tuple[str, ...], Parameter(negative=())]
@@ -89,7 +90,7 @@ def erase(
     if export and (plan or cancel or wait):
         message = "--export erases nothing, so it cannot be used with --plan, --cancel or --wait"
         raise Failure(message, code=ExitCode.WRONG_USAGE)
-    if shared.site and (wait or export):
+    if shared.site not in (None, HUB) and (wait or export):
         raise Failure(
             "--wait and --export cannot be relayed to a site",
             hint="omit the option, or run the command with the site's own context",

@@ -1,6 +1,7 @@
 """The `molecule environment quota` and `molecule environment promotion` commands."""
 
 from collections.abc import Mapping
+from dataclasses import replace
 from typing import Annotated, Any, Final
 
 from cyclopts import Parameter
@@ -78,6 +79,7 @@ def _update(
         action = f"set the {route.verb.replace('-', ' ')} of {environment}"
         body |= non_empty(reason=reason)
         request = route.request(action, environment, body=body)
+        request = replace(request, rolls_out=route is routes.SET_PROMOTION_RULE)
     print_environment(request, shared)
 
 

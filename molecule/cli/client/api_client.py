@@ -10,7 +10,7 @@ from urllib.parse import unquote
 
 import httpx2
 
-from molecule.cli.client import output
+from molecule.cli.client import missed_sites, output
 from molecule.cli.client.doctor_finding import describe_staleness
 from molecule.cli.client.failures import ExitCode, Failure, from_context_error, from_problem
 from molecule.cli.client.site_notices import site_notices
@@ -118,6 +118,8 @@ class ClusterClient:
             if notice not in self._notices:  # A command may poll, or read many pages.
                 self._notices.add(notice)
                 output.print_status(notice)
+        if call.method != "GET" and not call.rolls_out and self.site is None:
+            missed_sites.record(response.value)
         return response
 
     def get_from_node(self, url: str, path: str, *, within_s: float) -> tuple[int, bytes]:

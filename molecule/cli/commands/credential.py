@@ -17,6 +17,7 @@ from molecule.cli.client.options import SHARED, CommonOptions, non_empty
 from molecule.cli.commands import backup
 from molecule.client import routes
 from molecule.client.routes import Route
+from molecule.model.naming.credential_references import is_name
 from molecule.support import pfx_files
 
 app = App(name="credential", help="Manage the credentials that connections use.")
@@ -172,7 +173,7 @@ def _change_binding(
 ) -> None:
     body = {"credential": name, "destinations": list(to), "mode": mode}
     call = routes.CHANGE_BINDING.request(f"change the binding of {name}", environment, body=body)
-    view = shared.request(call)
+    view = shared.request(replace(call, rolls_out=is_name(name)))
     output.show(view, form=shared.output)
     if to and view["is_set"] is False:
         output.print_status(f"warning: {environment} has no credential {name} yet")

@@ -118,11 +118,11 @@ async def test_a_caller_learns_no_site_and_no_environment_beyond_its_rights(hub)
         ("erase --track patient=p-1 --yes", "erase --environment remote --track NAME=VALUE --site"),
     ],
 )
-async def test_a_command_succeeds_and_says_what_to_run_at_the_sites(hub, capsys, command, advice):
+async def test_a_change_fails_and_each_command_says_what_to_run_at_the_sites(hub, capsys, command, advice):
     code = await asyncio.to_thread(main, [*command.split(), "--context", str(hub.context_file)])
 
     printed = capsys.readouterr()
-    assert code == 0, printed
+    assert code == (0 if "show" in command else 1), printed
     assert (
         "covers only the hub, not site east. Environment remote runs only at sites" in printed.err
     )
@@ -142,7 +142,7 @@ async def test_a_command_for_the_whole_cluster_names_the_sites(hub, capsys, comm
     code = await asyncio.to_thread(main, [*command.split(), "--context", str(hub.context_file)])
 
     printed = capsys.readouterr().err
-    assert code == 0, printed
+    assert code == 1, printed
     assert "covers only the hub, not site east. Environment remote runs only at sites" in printed
     assert f"each site, run: molecule {command.removesuffix(' --yes')}" in printed
 
