@@ -66,6 +66,12 @@ class Network:
             yield name, "credential"
             yield from receivers.required_fields()
 
+    def default_tls(self, config: "Config", scheme: str) -> str:
+        """Return the `tls` setting that applies to a URL scheme if the connection sets none."""
+        is_postgresql = self.negotiated_tls.get(scheme) == "postgresql"
+        has_ca = "ca" in config and config.has("ca")
+        return "prefer" if is_postgresql and not has_ca else "verify"
+
     def resolve(self, config: "Config") -> Iterator[tuple[Destination, str]]:
         """Yield each destination with the scheme of its URL, or with an empty string."""
         urls = ((name, optional_text(config, name)) for name in self.urls)

@@ -109,6 +109,8 @@ class Field:
     """Pairs of a value, or a pattern of values, and the later release that added it."""
     applies_if: tuple[tuple[str, tuple[str, ...]], ...] = field(default=(), kw_only=True)
     """Pairs of another field and the patterns of its values that call for this one."""
+    sent: bool | str = field(default=True, kw_only=True)
+    """For a credential: whether it goes to the connection's hosts, or the field that sends it."""
 
     def only_for(self, **patterns: str | tuple[str, ...]) -> "Field":
         """Return a copy that a form shows only if it is set or each named field has such a value.
@@ -273,9 +275,13 @@ class Field:
         return cls(FieldKind.TABLES, doc, required=False, default=())
 
     @classmethod
-    def credential(cls, doc: str) -> "Field":
-        """Declare a secret reference (`env:NAME` or `file:PATH`), never the secret itself."""
-        return cls(FieldKind.CREDENTIAL, doc, required=False)
+    def credential(cls, doc: str, *, sent: bool | str = True) -> "Field":
+        """Declare a secret reference (`env:NAME` or `file:PATH`), never the secret itself.
+
+        A deployment refuses to send it over `http://`. Set `sent` to false for a key that stays on
+        the node, or to the name of the field without which it is not sent.
+        """
+        return cls(FieldKind.CREDENTIAL, doc, required=False, sent=sent)
 
     @classmethod
     def layout(cls) -> "Field":

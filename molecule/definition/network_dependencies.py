@@ -138,8 +138,7 @@ def _transport(connection: Connection, network: Network, scheme: str) -> dict[st
     elif tls is None or tls.kind is not FieldKind.CHOICE:
         policy = "off"
     else:
-        default = "prefer" if mode == "postgresql" and not ca else "verify"
-        policy = optional_text(config, "tls") or default
+        policy = optional_text(config, "tls") or network.default_tls(config, scheme)
     if policy == "off":
         return fields
     return fields | {

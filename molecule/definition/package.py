@@ -387,6 +387,8 @@ class _Builder:
         names: set[str] = set()
         checked = set(self._route_connections(environment))
         connections = self.connect(checked, environment)
+        if not self.is_stored:
+            self.findings += route_checks.unprotected(environment, connections)
         for file, record, definition in self._records(environment, increment):
             if record.process in names:
                 what = f"the process {record.process} is also defined in another file"

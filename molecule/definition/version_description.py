@@ -22,7 +22,12 @@ from molecule.definition.analysis.record_safety import guarantees, key_names, sh
 from molecule.definition.imported import packaging
 from molecule.definition.process import accepted_warnings
 from molecule.definition.process.model import ProcessDefinition, StepNode
-from molecule.definition.resources import process_systems, route_checks, shared_tables
+from molecule.definition.resources import (
+    process_systems,
+    route_checks,
+    shared_tables,
+    unprotected_credentials,
+)
 from molecule.definition.resources.build_results import Connection, ParsedRepository
 from molecule.definition.syntax.findings import Findings, Refusal
 from molecule.definition.syntax.safe_yaml import YamlNode, load
@@ -108,6 +113,8 @@ class Fit:
     systems: ProcessSystems = field(default_factory=ProcessSystems)
     hold: str = ""
     """Why the version must not run there, or "" if it may."""
+    refusals: tuple[str, ...] = ()
+    """Why a new deployment there is refused, although a stored one runs."""
 
 
 def of_repository(
@@ -177,11 +184,17 @@ def coded_warnings(package: bytes, registry: Registry, limits: Limits) -> dict[s
     }
 
 
-def refusals(package: bytes, registry: Registry, limits: Limits) -> list[str]:
-    """List the errors for which a new deployment of a stored version's files would be refused."""
+def refusals(
+    package: bytes, registry: Registry, limits: Limits, settings: bytes = b""
+) -> list[str]:
+    """List the errors for which a new deployment of a stored version's files would be refused.
+
+    With an environment's `settings`, those of the version's connections are included.
+    """
     files = _encode_files(packages.contents(package)["files"])
     read = packages.read(files, registry, limits)
-    return [str(finding) for finding in (*read.findings, *read.refusals())]
+    unprotected = in_environment(package, settings, registry, limits).refusals if settings else ()
+    return [*map(str, (*read.findings, *read.refusals())), *unprotected]
 
 
 def _writes(definition: ProcessDefinition) -> Iterator[dict[str, Any]]:
@@ -231,6 +244,11 @@ def in_environment(package: bytes, settings: bytes, registry: Registry, limits: 
             trigger_values=_environment_values(triggers),
         ),
         hold=opened.hold,
+        refusals=tuple(
+            f"environments/{opened.environment.name}.yaml: connections.{each.name}: {problem}"
+            for each in connections
+            if (problem := unprotected_credentials.problem(each))
+        ),
     )
 
 

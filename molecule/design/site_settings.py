@@ -56,7 +56,7 @@ def list_destinations(task: TaskInput) -> dict[str, Any]:
     def of_variant(settings: dict[str, Any]) -> dict[str, Any] | None:
         if file is None:
             return None
-        findings = Findings("", limit=1)
+        findings = Findings("", limit=1, is_stored=True)
         connection = resolve_connection(
             file, as_node(settings), findings, registry=task.registry, limits=task.limits
         )

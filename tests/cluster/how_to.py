@@ -106,6 +106,7 @@ class Postgresql:
     def adapt(self, page):
         """Replace the connections, and the tables that the page declares for PostgreSQL."""
         (shown,) = re.findall(r"```yaml\nstore: (.*)\n```", INDEX)
+        shown = shown.replace(", tls: verify", "")  # The local server has no trusted certificate.
         page = re.sub(
             r'\{url: "sqlite:///([^"]+)"\}',
             lambda match: re.sub(r'postgresql://[^"]+', self._url(match[1]), shown),

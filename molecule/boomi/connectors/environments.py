@@ -5,7 +5,7 @@ from typing import Any, Final
 
 from molecule.boomi import properties
 from molecule.boomi.connectors import extensions, families
-from molecule.boomi.connectors.connection_model import FILL_IN, register
+from molecule.boomi.connectors.connection_model import FILL_IN, UNKNOWN_HOST, register
 from molecule.boomi.export_reader import Component
 from molecule.boomi.translation import (
     Names,
@@ -62,16 +62,32 @@ def finish(translation: Translation) -> dict[str, dict[str, Any]]:
             for key in _CREDENTIALS
             if key in settings
         ]
+        if line := _boomi_tls(settings):
+            notes.append(f"`tls: {line['tls']}` keeps it as unprotected as in Boomi; prefer TLS")
         entry = ReportEntry(name, "", "connection", "translated")
         if notes:
             reason = "the connection needs setting up"
             entry = ReportEntry(name, "", "connection", "review", reason, "; ".join(notes))
         translation.entries.append(entry)
     for name, environment in _environments(translation, default).items():
-        sections = {key: section for key, section in environment.items() if section}
+        connections = environment["connections"].items()
+        stated = {"connections": {key: own | _boomi_tls(own) for key, own in connections}}
+        sections = {key: section for key, section in (environment | stated).items() if section}
         files[f"environments/{name}.yaml"] = {"environment": name} | sections
         _report_gaps(translation, name, environment)
     return files
+
+
+def _boomi_tls(settings: dict[str, Any]) -> dict[str, str]:
+    """Return the line with which a deployment accepts Boomi's default, if one is needed."""
+    url = str(settings.get("url", ""))
+    if "tls" in settings:
+        return {}
+    if url.startswith("postgresql://") and UNKNOWN_HOST not in url:
+        return {"tls": "prefer"}
+    urls = (str(settings.get(key, "")) for key in ("base_url", "token_url"))
+    is_plain = "credential" in settings and any(each.startswith("http://") for each in urls)
+    return {"tls": "off"} if is_plain else {}
 
 
 def _add_connection(translation: Translation, component: Component) -> None:

@@ -135,10 +135,14 @@ SPEC: Final = ConnectorSpec(
             "`oauth2.client_credentials`, "
             "`oauth2.refresh_token` or `oauth2.jwt_bearer`."
         ),
-        "credential": Field.credential("Token, password, key or client secret used by `auth`."),
+        "credential": Field.credential(
+            "Token, password, key or client secret used by `auth`.", sent="auth"
+        ),
         **ENDPOINT_FIELDS,
         "certificate": Field.credential(
-            "Client certificate and private key for mutual TLS, in one PEM string or a `.pfx` file."
+            "Client certificate and private key for mutual TLS, in one PEM string or a `.pfx` "
+            "file.",
+            sent=False,
         ),
         "certificate_password": client_certificates.PASSWORD,
         "ca": Field.text(
@@ -146,8 +150,8 @@ SPEC: Final = ConnectorSpec(
         ),
         "ca_file": Field.text("Former name of `ca`.", required=False),
         "tls": Field.choice(
-            "`verify` rejects `http://` URLs. `off` silences the warning about "
-            "sending credentials unencrypted. The certificate of an `https://` URL "
+            "`verify` rejects `http://` URLs. `off` allows a credential to go to another "
+            "host over `http://`. The certificate of an `https://` URL "
             "is always verified.",
             ("verify", "off"),
             required=False,

@@ -1,11 +1,11 @@
-"""Validate the URLs of an `http` connection and warn about unencrypted credentials."""
+"""Validate the URLs of an `http` connection and warn about an unused credential."""
 
 import re
 from typing import Final
 from urllib.parse import parse_qs
 
 from molecule.component.config import Config
-from molecule.connector_base.support import proxies, tls
+from molecule.connector_base.support import proxies
 from molecule.model.errors import InvalidConfig
 
 _URL: Final = re.compile(r"https?://[^/\s@?#]+(/[^\s?#]*)?")
@@ -53,22 +53,9 @@ def check_token_url(url: str) -> None:
 
 
 def cautions(settings: Config) -> tuple[str, ...]:
-    """Warn about a credential that is never sent, or is sent unencrypted without `tls: off`."""
-    if not settings.has("credential") and not settings.has("refresh_token"):
-        return ()
-    if not settings.has("auth"):
-        message = (
-            "has a credential that is never sent; set `auth` on the connection, such as "
-            "{type: bearer}"
-        )
-        return (message,)
-    if settings.has("tls"):
-        return ()
-    addresses = [settings.optional_text(name) or "" for name in _FIELDS]
-    if not any(
-        address.startswith(_PLAIN_SCHEME) and tls.is_remote(address) for address in addresses
-    ):
+    """Warn about a credential that is never sent."""
+    if settings.has("auth") or not (settings.has("credential") or settings.has("refresh_token")):
         return ()
     return (
-        ("sends its credential in clear text; use https://, or set `tls: off` if that is intended"),
+        "has a credential that is never sent; set `auth` on the connection, such as {type: bearer}",
     )

@@ -9,7 +9,7 @@ from molecule.component.spec import Field
 from molecule.model.errors import InvalidConfig
 from molecule.support import pfx_files
 
-PASSWORD: Final = Field.credential("Password of a certificate that is a `.pfx` file.")
+PASSWORD: Final = Field.credential("Password of a certificate that is a `.pfx` file.", sent=False)
 
 
 async def read(settings: Config, credential: Callable[[str], str]) -> str | None:

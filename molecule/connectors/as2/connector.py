@@ -44,14 +44,17 @@ _ADDRESSES: Final = {
         required=False,
     ),
     "identity": Field.credential(
-        "Your RSA certificates and their private keys, in one PEM string."
+        "Your RSA certificates and their private keys, in one PEM string.", sent=False
     ),
-    "partner_certificate": Field.credential("The partner's RSA certificates, in one PEM string."),
+    "partner_certificate": Field.credential(
+        "The partner's RSA certificates, in one PEM string.", sent=False
+    ),
     "listen": Field.text(
         "Local IP address and port for `as2.listen`, such as `0.0.0.0:4080`.", required=False
     ),
     "listen_certificate": Field.credential(
-        "Certificate and private key in one PEM string, to listen with HTTPS instead of HTTP."
+        "Certificate and private key in one PEM string, to listen with HTTPS instead of HTTP.",
+        sent=False,
     ),
     "senders": SENDERS,
     **{name: _HTTP.fields[name] for name in _HTTP_ADDRESSES},

@@ -46,6 +46,11 @@ class Account:
                     f"{kind}: must be one name; put a name that has other characters than "
                     "letters, digits, _ and $ in double quotes"
                 )
+        if settings.has("proxy_credential"):
+            # Here `tls: off` may concern only the proxy, and the account is still verified.
+            url = settings.optional_text("url")
+            if not (url or "").startswith("http://"):
+                settings = Config({"url": url, "tls": "verify", "ca": settings.optional_text("ca")})
         if not settings.has("url"):
             if settings.text("tls") == "off":
                 raise InvalidConfig("tls: off requires an http:// `url`")

@@ -9,7 +9,6 @@ from molecule.component.config import Config
 from molecule.component.network import Network
 from molecule.component.registry import connector
 from molecule.component.spec import Example, Field
-from molecule.connector_base.http import url_checks
 from molecule.connector_base.http.connector import SPEC, Http
 from molecule.connectors.soap.envelope_headers import add_timestamp, add_username_token
 from molecule.model.errors import InvalidConfig
@@ -29,16 +28,6 @@ _FIELDS: Final = {
 }
 
 
-def _cautions(settings: Config) -> list[str]:
-    cautions = list(SPEC.cautions(settings)) if SPEC.cautions else []
-    is_plain = settings.text("base_url").lower().startswith("http://") and not settings.has("tls")
-    if is_plain and settings.has("wss_password") and not url_checks.cautions(settings):
-        cautions.append(
-            "base_url: the WS-Security token is sent unencrypted; use https://, or set `tls: off`"
-        )
-    return cautions
-
-
 @connector(
     "soap",
     replace(
@@ -51,7 +40,6 @@ def _cautions(settings: Config) -> list[str]:
         fields={**SPEC.fields, **_FIELDS},
         addresses=(*SPEC.addresses, "wss_password"),
         libraries=(*SPEC.libraries, "lxml"),
-        cautions=_cautions,
         is_shared=True,
         network=Network(urls=("base_url",), checks_addresses=True, counts_only_content=True),
         maturity="independent",

@@ -23,7 +23,6 @@ from molecule.component.contract import CallContext
 from molecule.component.registry import connector
 from molecule.component.spec import ConnectorSpec, Example, Field
 from molecule.connector_base.sql.statement import Statement
-from molecule.connector_base.support import tls
 from molecule.connector_base.support.outbound_guard import guard_of
 from molecule.connector_base.support.pools.settings import SESSIONS_MAX
 from molecule.connector_base.support.pools.slots import SlotPool
@@ -101,24 +100,6 @@ _STREAM_TIMEOUT_S: Final = 24 * 3600
 """The server's limit for a streamed statement, which frees the locks of a frozen worker."""
 
 
-def _cautions(settings: Config) -> tuple[str, ...]:
-    """Warn if a remote PostgreSQL connection relies on the unverified default TLS mode.
-
-    Only PostgreSQL defaults to `prefer`, because deployed configurations depend on that.
-    """
-    url = settings.text("url")
-    is_remote_postgresql = _SERVER_DIALECTS.get(
-        url.partition("://")[0]
-    ) is Postgresql and tls.is_remote(url)
-    if not is_remote_postgresql or settings.has("tls") or settings.has("ca"):
-        return ()
-    message = (
-        "does not verify the database server and may connect unencrypted; set `tls: "
-        "verify` (with `ca: FILE` for a private CA), or `tls: prefer` if that is intended"
-    )
-    return (message,)
-
-
 def _server(settings: Config) -> str:
     """Return the host and port. SQLite has none, and a larger `pool` is its own limit."""
     if settings.integer("pool") > _POOL_DEFAULT:
@@ -161,8 +142,9 @@ def _server(settings: Config) -> str:
             ),
             "tls": Field.choice(
                 "`verify` checks the certificate and host name, `require` only encrypts, "
-                "`prefer` encrypts if possible, `off` never does. Defaults to `verify`, "
-                "or `prefer` for PostgreSQL without `ca`.",
+                "`prefer` encrypts if possible, `off` never does. Defaults to `verify`. "
+                "PostgreSQL on another host needs `tls` or `ca`. On loopback, it defaults to "
+                "`prefer` without `ca`.",
                 TLS_MODES,
                 required=False,
             ).only_for(url=_SERVERS),
@@ -209,7 +191,6 @@ def _server(settings: Config) -> str:
             **vendor_settings.FIELDS,
         },
         addresses=("url", "password", "hash_key", "wallet", "wallet_password"),
-        cautions=_cautions,
         is_shared=True,
         server=_server,
         network=NETWORK,
@@ -615,8 +596,7 @@ def _create_dialect(settings: Config, credential: Callable[[str], str]) -> Diale
     if server is not None:
         reference = settings.optional_text("password")
         ca = settings.optional_text("ca")
-        # Setting a CA implies that the server should be verified against it.
-        default = "prefer" if server is Postgresql and ca is None else "verify"
+        default = NETWORK.default_tls(settings, url.partition("://")[0])
         return server(
             ServerSettings(
                 Address.parse(url),

@@ -13,6 +13,7 @@ from molecule.component.registry import Component, Registry
 from molecule.component.spec import ConnectorSpec, FieldKind
 from molecule.config import Limits
 from molecule.definition.process import gate_settings
+from molecule.definition.resources import unprotected_credentials
 from molecule.definition.resources.build_results import Connection, Environment
 from molecule.definition.resources.destinations import assumed_network
 from molecule.definition.resources.notification_routes import read_routes
@@ -133,6 +134,8 @@ def resolve_connection(
     for caution in connection.spec.cautions(config) if connection.spec.cautions else ():
         findings.warn((overrides.line, overrides.column), where, caution)
     resolved = Connection(connection.name, connection.connector, config, connection.gate)
+    if problem := "" if findings.is_stored else unprotected_credentials.problem(resolved):
+        findings.refuse((overrides.line, overrides.column), where, problem)
     if assumed_network(resolved):
         findings.warn(
             (overrides.line, overrides.column),

@@ -100,7 +100,7 @@ def open_route(
         stem = file.rpartition("/")[2].removesuffix(".yaml")
         if stem != route.connection:
             continue
-        findings = Findings(file, limit=limits.findings_max)
+        findings = Findings(file, limit=limits.findings_max, is_stored=True)
         connection_file = read_connection(
             text.encode(), findings, stem=stem, file=file, registry=registry, limits=limits
         )

@@ -3,10 +3,11 @@
 Invariant: every route that a deployed process names exists and has a usable connection.
 """
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 
 from molecule.definition.process.model import ProcessDefinition
-from molecule.definition.resources.build_results import Environment
+from molecule.definition.resources import unprotected_credentials
+from molecule.definition.resources.build_results import Connection, Environment
 from molecule.definition.resources.connection_and_environment_files import ConnectionFile
 from molecule.model.alerting import notification_routes
 from molecule.model.errors import Finding
@@ -36,6 +37,19 @@ def check_connections(
         else:
             used.append(route.connection)
     return tuple(dict.fromkeys(used))
+
+
+def unprotected(
+    environment: Environment, connections: Mapping[str, Connection]
+) -> Iterator[Finding]:
+    """Yield an error for each route whose own credential its connection would expose."""
+    for route in notification_routes.routes_from_settings(environment.name, environment.routes):
+        connection = connections.get(route.connection)
+        if not route.credential or not connection or unprotected_credentials.problem(connection):
+            continue
+        if what := unprotected_credentials.problem(connection, has_route_credential=True):
+            file = f"environments/{environment.name}.yaml"
+            yield Finding(file, 1, 1, f"connections.{connection.name}", what)
 
 
 def check_route_references(

@@ -150,7 +150,7 @@ def _describe(
         warnings = version_description.coded_warnings(package, registry, limits)
         return w.WorkerReply(description=orjson.dumps(warnings))
     if request.refusals_only:
-        refusals = version_description.refusals(package, registry, limits)
+        refusals = version_description.refusals(package, registry, limits, settings)
         return w.WorkerReply(description=orjson.dumps({"refusals": refusals}))
     if request.receivers_only:
         receivers = deployment_destinations.receivers(package, settings, registry, limits)

@@ -294,6 +294,9 @@ class VersionActions:
         fit: JsonObject = description["fit"]
         if fit["findings"]:
             raise InvalidProcess(tuple(Finding(**finding) for finding in fit["findings"]))
+        # A rollback must work during an incident, and changes no connection.
+        if fit["refusals"] and activation.action != "rollback":
+            raise Conflict(f"nothing was deployed: {'; '.join(fit['refusals'])}")
         if fit["hold"]:
             raise Conflict(f"nothing was deployed, because {fit['hold']}")
         return {

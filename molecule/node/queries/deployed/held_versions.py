@@ -45,7 +45,11 @@ async def outdated(
         if (version := state.versions.get(name)) is None:
             continue
         package = await sources.package(version)
-        refusals = [] if is_accepted and name in active else await sources.refusals(package)
+        refusals: list[str] = []
+        if name not in active:
+            refusals = await sources.refusals(package)
+        elif not is_accepted:
+            refusals = await sources.refusals(package, await sources.settings(environment))
         migrated = packages.migration_notes(package)
         if migrated or refusals:
             hold = await hold_of(sources, environment, package)

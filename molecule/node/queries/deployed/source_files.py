@@ -153,10 +153,12 @@ class SourceQueries:
         described: JsonObject = orjson.loads(encoded)
         return described
 
-    async def refusals(self, package: bytes) -> list[str]:
+    async def refusals(self, package: bytes, settings: bytes = b"") -> list[str]:
         """Have a worker list why a new deployment of a package's files would be refused."""
-        described = await self._ask(w.DescribeVersion(package=package, refusals_only=True))
-        return list(described["refusals"])
+        request = w.DescribeVersion(
+            package=package, environment_settings=settings, refusals_only=True
+        )
+        return list((await self._ask(request))["refusals"])
 
     async def openapi(self, version: Version) -> JsonObject:
         """Have a worker describe a version's listener. The result is empty if it cannot."""
