@@ -48,7 +48,11 @@ def needs(connector, **settings):
     [
         ("http", {"base_url": "http://erp.test"}, [("erp.test:80", "off")]),
         ("http", {"base_url": "https://[::1]:8443/v1"}, [("[::1]:8443", "direct")]),
-        ("sql", {"url": "postgresql://u@db.test/x"}, [("db.test:5432", "postgresql")]),
+        (
+            "sql",
+            {"url": "postgresql://u@db.test/x", "tls": "verify"},
+            [("db.test:5432", "postgresql")],
+        ),
         (
             "kafka",
             {"servers": ["a.test:1", "b.test:2"], "tls": "off"},
@@ -75,7 +79,7 @@ def test_http_names_its_certificates_and_proxy_and_admits_redirects():
 
 
 def test_postgresql_verifies_by_default_only_with_a_ca():
-    (plain,) = needs("sql", url="postgresql://u@db.test/x").endpoints
+    (plain,) = needs("sql", url="postgresql://u@localhost/x").endpoints
     (with_ca,) = needs("sql", url="postgresql://u@db.test/x", ca="/ca.pem").endpoints
     assert (plain.verifies, plain.tls_optional) == (False, True)
     assert (with_ca.verifies, with_ca.tls_optional) == (True, False)

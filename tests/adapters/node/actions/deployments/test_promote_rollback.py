@@ -242,3 +242,15 @@ async def test_a_node_applies_an_activation_before_it_responds(node: OneNode, ac
         fields = TO_PROD if action == "promote" else {"environment": "dev"}
         await gateway.act(action, "greet", **fields)
     assert gateway.caught_up_to == node.state.index > index_before
+
+
+async def test_a_promotion_needs_a_protected_connection(node: OneNode) -> None:
+    site = Acting(node)
+    await site.apply()
+    desk = "base_url: 'http://desk.example.com', auth: {type: bearer}, credential: 'env:DESK'"
+    settings = f"environment: prod\nconnections: {{desk: {{{desk}}}}}\n"
+    await site.apply("prod", orders="", settings=settings)
+    with pytest.raises(Conflict, match=r"connections\.desk: .* add `tls: off`"):
+        await site.promote("orders")
+    await site.apply("prod", orders="", settings=settings.replace("auth:", "tls: off, auth:"))
+    await site.promote("orders")
