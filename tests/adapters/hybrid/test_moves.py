@@ -32,7 +32,10 @@ def files(url=REMOTE, *, sites=None, runs_at=(), trigger=WATCH, is_on=True):
         "processes/pay": process | ({"options": {"runs_at": list(runs_at)}} if runs_at else {}),
         "environments/dev": {
             "environment": "dev",
-            "connections": {"erp": {"url": url}, "bank": {"base_url": "https://bank.example.com"}},
+            "connections": {
+                "erp": {"url": url, "tls": "verify"},
+                "bank": {"base_url": "https://bank.example.com"},
+            },
             "triggers": {"pay": is_on},
         }
         | ({"sites": sites} if sites else {}),
