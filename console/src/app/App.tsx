@@ -7,6 +7,7 @@ import { CALLER_KEY } from "@/api/queries";
 import { SITE } from "@/api/site";
 import { EmptyState, LinkButton, Loaded, Loading, Page, Toasts } from "@/ui";
 import { ErrorBoundary } from "./ErrorBoundary";
+import { accessOf } from "./forgetting";
 import { SectionPages } from "./Navigation";
 import { PAGES } from "./pages";
 import type { PageDefinition } from "./pages";
@@ -39,8 +40,9 @@ export function App() {
       </>
     );
   }
+  // The key discards the state of all components, such as a revealed payload.
   return (
-    <CallerContext value={query.data}>
+    <CallerContext key={accessOf(query.data)} value={query.data}>
       <Suspense>
         <Switch>
           {STANDALONE.map(({ path }) => (

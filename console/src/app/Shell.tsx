@@ -5,6 +5,7 @@ import { Link, useLocation } from "wouter";
 import { request } from "@/api/client";
 import { SITE } from "@/api/site";
 import { IconButton, toast } from "@/ui";
+import { forgetDrafts } from "./forgetting";
 import { LiveIndicator, OutOfDateNotice, useLiveStatus } from "./LiveIndicator";
 import { Navigation } from "./Navigation";
 import { SearchBox } from "./search/SearchBox";
@@ -58,7 +59,11 @@ function Account() {
   const { icon, next } = THEMES[theme];
   const signOut = () =>
     request("post", "/auth/logout").then(
-      () => location.assign("/"),
+      () => {
+        forgetDrafts();
+        sessionStorage.clear();
+        location.assign("/");
+      },
       (error: Error) => toast(error.message, "danger"),
     );
   return (

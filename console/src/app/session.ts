@@ -3,6 +3,7 @@ import { ApiError, request, setCsrfToken } from "@/api/client";
 import { setProxiedNode } from "@/api/listeners";
 import { allows, optIns } from "@/api/permissions";
 import type { Caller, Need } from "@/api/permissions";
+import { forgetPreviousAccess } from "./forgetting";
 
 export const CallerContext = createContext<Caller | null>(null);
 
@@ -11,6 +12,12 @@ export const SharedContext = createContext<string[] | undefined>(undefined);
 
 /** Return the signed-in user, or null if there is none. */
 export async function loadCaller(): Promise<Caller | null> {
+  const caller = await requestCaller();
+  forgetPreviousAccess(caller);
+  return caller;
+}
+
+async function requestCaller(): Promise<Caller | null> {
   try {
     // The browser would log the 401 that `whoami` returns without a session.
     const { signed_in: isSignedIn, node } = await request("get", "/auth/methods");

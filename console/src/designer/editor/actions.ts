@@ -16,6 +16,7 @@ import {
 } from "lucide-react";
 import type { LucideIcon } from "lucide-react";
 import type { KeyboardEvent } from "react";
+import { onForget } from "@/app/forgetting";
 import { SIDE_LISTS } from "@/process/stepLists";
 import type { Slot, Step } from "@/process/model";
 import {
@@ -54,6 +55,7 @@ export interface StepAction {
 
 /** The last copied step. A menu cannot read the system's clipboard without a prompt. */
 let copied = "";
+onForget(() => (copied = ""));
 
 export function beside(step: Step, offset: number): Slot {
   return { list: step.list, index: step.index + offset };

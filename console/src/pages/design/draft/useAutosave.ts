@@ -1,7 +1,8 @@
 import { useEffect, useState, useSyncExternalStore } from "react";
-import { request } from "@/api/client";
+import { ApiError, request } from "@/api/client";
 import type { Schema } from "@/api/client";
 import { parseJson } from "@/api/json";
+import { draftKey, isReplaced } from "@/app/forgetting";
 import { useCaller } from "@/app/session";
 import { readSampleData } from "../sampleData";
 import { Autosave } from "./autosave";
@@ -24,10 +25,16 @@ export function bodyOf(content: Content, draft: Draft) {
   return { ...content, sample_data: draft.payloads_withheld ? undefined : content.sample_data };
 }
 
-function createAutosave(draft: Draft, key: string): Autosave {
+function createAutosave(draft: Draft, subject: string): Autosave {
+  const key = draftKey(subject, draft.id);
+  const stored = revisionOf(draft);
   let written = localStorage.getItem(key);
-  return new Autosave(revisionOf(draft), written ? (parseJson(written) as Revision) : undefined, {
+  const backup = written ? (parseJson(written) as Revision) : undefined;
+  // The user may have lost the right to see the sample data since it was kept.
+  if (backup && draft.payloads_withheld) backup.content.sample_data = stored.content.sample_data;
+  return new Autosave(stored, backup, {
     async save({ revision, content }) {
+      if (isReplaced(subject)) throw new ApiError(403, { detail: "Another user has signed in." });
       const saved = await request("put", "/drafts/{draft}", {
         path: { draft: draft.id },
         body: { revision, ...bodyOf(content, draft) },
@@ -36,7 +43,7 @@ function createAutosave(draft: Draft, key: string): Autosave {
       return saved.revision;
     },
     backUp(edit) {
-      if (!edit) {
+      if (!edit || isReplaced(subject)) {
         // Another tab may have stored its own unsaved changes since.
         if (localStorage.getItem(key) === written) localStorage.removeItem(key);
         return;
@@ -55,7 +62,7 @@ function createAutosave(draft: Draft, key: string): Autosave {
 /** Save a draft while it is shown, starting with the changes that an earlier visit left unsaved. */
 export function useAutosave(draft: Draft) {
   const { subject } = useCaller();
-  const [autosave] = useState(() => createAutosave(draft, `molecule.draft.${subject}.${draft.id}`));
+  const [autosave] = useState(() => createAutosave(draft, subject));
   const state = useSyncExternalStore(autosave.subscribe, autosave.read);
   const isSaved = state.status === "saved";
   useEffect(() => autosave.open(), [autosave]);
