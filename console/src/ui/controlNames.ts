@@ -18,6 +18,8 @@ export const CONTROLS = {
 
 export const ROWS = { current: "Use the source as it is now", stored: "Send the stored rows" };
 
+export const KEEP_GRANTS = "Keep earlier grants";
+
 export type Control = keyof typeof CONTROLS;
 
 const named = (flag: string) => `“${CONTROLS[flag as Control]}”`;
@@ -81,6 +83,7 @@ export const WORDING: [RegExp, Replacement][] = [
   [/\b([Uu]se|run) `molecule repair`/g, (_, verb) => `${verb === "Use" ? verb : "use"} “Repair”`],
   [/`molecule repair`/g, "“Repair”"],
   [/[Uu]se --version \w+/g, inSameCase("roll back to the version that ran, then repair")],
+  [/add --keep-grants/g, `tick “${KEEP_GRANTS}”`],
   [/add --repeat/g, `repair with ${named("repeat")}`],
   [/add --overwrite/g, `tick ${named("overwrite")}`],
   [/(?<=with )--skip (\S+)/g, `${named("skip")} for $1`],

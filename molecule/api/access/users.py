@@ -25,6 +25,9 @@ class UserBody(ClosedModel):
     role: str = Field("", max_length=128, description="A role to grant to the user.")
     environment: str = Field("*", description="Name or pattern of the role's environments.")
     process: str = Field("*", description="Name or pattern of the role's processes.")
+    keep_grants: bool = Field(
+        False, description="Accept the grants that the name already has, instead of refusing."
+    )
 
 
 class PasswordBody(ClosedModel):
@@ -58,6 +61,8 @@ def router(api: ApiContext) -> APIRouter:
             environment=body.environment,
             process=body.process,
         )
+        if body.keep_grants:
+            arguments["keep_grants"] = True
         return await api.act(request, identity.CREATE_USER, body.name, arguments)
 
     @serves(

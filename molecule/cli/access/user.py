@@ -25,10 +25,20 @@ def create(
     role: Annotated[str, Parameter(help="Also grant this role, such as viewer.")] = "",
     environment: Annotated[str, Parameter(help="Limit the role to this environment.")] = "*",
     process: Annotated[str, Parameter(help="Limit the role to matching processes.")] = "*",
+    keep_grants: Annotated[
+        bool, Parameter(help="Accept the grants that the name already has.", negative="")
+    ] = False,
     shared: CommonOptions = SHARED,
 ) -> None:
     """Create a user. The password comes from a prompt or from standard input."""
-    body = {"name": name, "role": role, "environment": environment, "process": process}
+    body: dict[str, object] = {
+        "name": name,
+        "role": role,
+        "environment": environment,
+        "process": process,
+    }
+    if keep_grants:
+        body["keep_grants"] = True
     body["password"] = read_new_password()
     request = routes.CREATE_USER.request(f"create the user {name}", body=body)
     with shared.cluster() as cluster:

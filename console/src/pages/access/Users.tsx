@@ -4,7 +4,8 @@ import { request } from "@/api/client";
 import type { Schema } from "@/api/client";
 import { useAll } from "@/api/paging";
 import { useCan } from "@/app/session";
-import { ActionButton, ActionDialog, Badge, EmptyState, TextField, Time } from "@/ui";
+import { ActionButton, ActionDialog, Badge, Checkbox, EmptyState, TextField, Time } from "@/ui";
+import { KEEP_GRANTS } from "@/ui/controlNames";
 import { DialogButton } from "@/ui/DialogButton";
 import { ListCard } from "./ListCard";
 import { NEW_PASSWORD, PasswordDialog, showWarnings } from "./PasswordDialog";
@@ -97,7 +98,8 @@ function UserDialog({ onClose }: { onClose: () => void }) {
   const [name, setName] = useState("");
   const [password, setPassword] = useState("");
   const [role, setRole] = useState(VIEWER_EVERYWHERE);
-  const body = { name, password, ...(role.role ? role : {}) };
+  const [keepsGrants, setKeepsGrants] = useState(false);
+  const body = { name, password, keep_grants: keepsGrants, ...(role.role ? role : {}) };
   return (
     <ActionDialog
       title="Create a user"
@@ -109,6 +111,7 @@ function UserDialog({ onClose }: { onClose: () => void }) {
       <TextField label="Name" required autoComplete="off" value={name} onChange={setName} />
       <TextField {...NEW_PASSWORD} label="Password" value={password} onChange={setPassword} />
       <RoleFields allowsNone value={role} onChange={setRole} />
+      <Checkbox label={KEEP_GRANTS} checked={keepsGrants} onChange={setKeepsGrants} />
     </ActionDialog>
   );
 }

@@ -86,6 +86,7 @@ class UserArguments(TypedDict):
     role: str
     environment: str
     process: str
+    keep_grants: NotRequired[bool]
 
 
 class SignInArguments(TypedDict):

@@ -7,7 +7,7 @@ from typing import Any
 
 from molecule.access import policy
 from molecule.access.grants import ANY, Grant, role_view_of
-from molecule.model.errors import AlreadyExists, Forbidden, InvalidInput, NotFound
+from molecule.model.errors import AlreadyExists, Conflict, Forbidden, InvalidInput, NotFound
 from molecule.model.operations.access import identity
 from molecule.model.operations.declaration.base import NoArguments
 from molecule.node.access.identity import validation
@@ -54,6 +54,9 @@ class UserApi:
         # The creator knows the password, and so gains whatever was already granted to this name.
         self._require_rights_of(call)
         changes = self._token_deletions(name) + self._session_deletions(name)
+        inherited = [
+            each for each in self._records.all(GRANTS).values() if each.subject == f"user:{name}"
+        ]
         if arguments["role"]:
             grant = Grant(
                 f"user:{name}", arguments["role"], arguments["environment"], arguments["process"]
@@ -61,8 +64,15 @@ class UserApi:
             policy.require(call.actor, "grant.create")
             check_delegation(call.actor, grant, self._rights.roles())
             changes.append(GRANTS.put(grant_name(grant), grant))
+            inherited = [each for each in inherited if each != grant]
         elif (arguments["environment"], arguments["process"]) != (ANY, ANY):
             raise InvalidInput("an environment or process limits a role; name the role too")
+        if inherited and not arguments.get("keep_grants"):
+            raise Conflict(
+                f"the name {name} already has grants, which the new user would get: "
+                f"{', '.join(sorted(map(_describe, inherited)))}. If they are meant for this user, "
+                "add --keep-grants; otherwise revoke them, or choose another name"
+            )
         warnings = await self._hasher.check_policy(arguments["password"], name)
         password_hash = await self._hasher.hash(arguments["password"])
         user = User(
@@ -191,6 +201,12 @@ def _view(name: str, user: User) -> View:
         "created_at_ms": user.created_at_ms,
         "meets_password_policy": user.meets_password_policy,
     }
+
+
+def _describe(grant: Grant) -> str:
+    scope = {"environment": grant.environment, "process": grant.process, "site": grant.site}
+    limits = [f"{kind} {value}" for kind, value in scope.items() if value not in (ANY, "")]
+    return f"{grant.role} ({', '.join(limits)})" if limits else grant.role
 
 
 def _new_stamp() -> str:

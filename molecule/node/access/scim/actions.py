@@ -107,11 +107,20 @@ class ScimActions:
 
     def _store_user(self, user_id: str, old: ScimResource | None, new: ScimResource) -> _Changes:
         yield from self._claim_name(USER_IDS, new.name, user_id)
+        if old is None or fold(old.name) != fold(new.name):
+            self._log_earlier_grants(new.name)
         if old is not None and fold(old.name) != fold(new.name):
             yield from self._retire_user_name(old.name, successor=new.name)
         # A reactivation must not revive a credential that was created during the deactivation.
         if new.is_disabled or is_deactivated(self._records, new.name):
             yield from self._revoke_credentials(new.name)
+
+    def _log_earlier_grants(self, name: str) -> None:
+        """Report grants made ahead. They apply with or without SCIM, so refusing would not help."""
+        subject = fold(f"user:{name}")
+        grants = self._records.all(GRANTS).values()
+        if roles := {grant.role for grant in grants if fold(grant.subject) == subject}:
+            _log.warning("scim_user_has_earlier_grants", user=name, roles=sorted(roles))
 
     def _retire_user_name(self, name: str, *, successor: str = "") -> _Changes:
         """Refuse a name, and leave nothing for the next user of that name to inherit."""

@@ -359,6 +359,24 @@ async def test_a_user_of_a_custom_role_creates_tokens_within_it(node):
     await node.send("POST /tokens", bo, name="x", role="viewer", environment="dev", status=403)
 
 
+async def test_a_new_user_gets_earlier_grants_only_on_request(node):
+    await node.send("POST /grants", subject="user:bo", role="admin")
+    await node.send("POST /grants", subject="user:bo", role="viewer", environment="dev")
+    user = {"name": "bo", "password": PASSWORD, "role": "operator"}
+    refused = await node.send("POST /users", **user, status=409)
+    assert "would get: admin, viewer (environment dev)." in refused["detail"]
+    await node.send("GET /users/bo", status=404)
+    created = await node.send("POST /users", **user, keep_grants=True)
+    assert {each["role"] for each in created["roles"]} == {"admin", "viewer", "operator"}
+
+
+async def test_an_earlier_grant_that_the_request_repeats_is_no_obstacle(node):
+    await node.send("POST /grants", subject="user:bo", role="viewer")
+    user = {"name": "bo", "password": PASSWORD, "role": "viewer"}
+    await node.send("POST /users", **user, environment="dev", status=409)
+    assert len((await node.send("POST /users", **user))["roles"]) == 1
+
+
 async def test_sign_in_is_possible_with_a_user_or_single_sign_on(node):
     await node.token("ci", role="viewer")
     assert not node.directory.has_sign_in()

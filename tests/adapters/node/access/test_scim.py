@@ -9,6 +9,7 @@ import httpx2
 import pytest
 from scim2_client.engines.httpx2 import SyncSCIMClient
 from scim2_tester import check_server
+from structlog.testing import capture_logs
 
 from molecule.access.policy import ADMIN
 from molecule.model.errors import Forbidden
@@ -196,6 +197,15 @@ async def test_a_session_that_raced_with_the_deactivation_never_works(node, prov
     await provider.patch(path, op("replace", "active", True))
     await node.refuses(secret)
     await node.actor(await sign_in(node, "u1"))
+
+
+async def test_grants_made_ahead_are_logged(node, provider):
+    await node.send("POST /grants", subject="user:u1", role="admin")
+    with capture_logs() as logs:
+        await provider.user("u1")
+        await provider.user("u2")
+    found = [each for each in logs if each["event"] == "scim_user_has_earlier_grants"]
+    assert [(each["user"], each["roles"]) for each in found] == [("u1", ["admin"])]
 
 
 async def test_grants_follow_a_rename_and_are_not_inherited(node, provider):
