@@ -12,7 +12,6 @@ from molecule.model.errors import InvalidInput, Overloaded
 from molecule.model.settings.security_settings import SecuritySettings
 from molecule.node.access.identity.password_policy import find_weakness
 
-LENGTH_MIN: Final = 8
 _THREADS: Final = 2
 _PENDING_MAX: Final = 32
 
@@ -28,7 +27,7 @@ class PasswordHasher:
         self._pending = 0
 
     async def check_policy(self, password: str, user: str) -> list[str]:
-        """Return warnings about a new password, or raise `InvalidInput` if policy is enforced."""
+        """Return warnings about a new password, or raise `InvalidInput` if it is refused."""
         length_min = self._security.password_length_min
         weakness = await self._run(
             lambda: find_weakness(_normalize(password), user=user, length_min=length_min)
@@ -38,9 +37,7 @@ class PasswordHasher:
         return [weakness] if weakness else []
 
     async def hash(self, password: str) -> str:
-        """Return the hash of a new password. Raises `InvalidInput` if it is too short."""
-        if len(password) < LENGTH_MIN:
-            raise InvalidInput(f"the password is too short; use at least {LENGTH_MIN} characters")
+        """Return the hash of a new password."""
         return await self._run(lambda: self._argon2.hash(_normalize(password)))
 
     async def verify(self, password_hash: str | None, password: str) -> bool:

@@ -6,6 +6,8 @@ import base64
 import pytest
 
 from molecule.access import policy
+from molecule.node.access.identity.passwords import PasswordHasher
+from molecule.node.access.identity.records import USERS, User
 from molecule.node.access.identity.second_factors import (
     ENROLLMENT_LIFETIME_MS,
     FAILURES_BEFORE_LOCK,
@@ -132,6 +134,21 @@ async def test_a_second_factor_survives_a_rotation_of_the_master_key(node, monke
     ["password", "P@ssw0rd1234", "qwertyuiop123", "a" * 1000, "zqx.vrbnik.wlt1"],
     ids=len,
 )
+async def test_a_trivial_password_is_refused(node, password):
+    name = "zqx.vrbnik.wlt"
+    await node.send("POST /users", name=f"{name}@example.test", password=password, status=400)
+    await node.user(name)
+    refused = await node.send(f"PUT /users/{name}/password", password=password, status=400)
+    assert "too close to a common password" in refused["detail"]
+
+
+async def test_a_stored_trivial_password_still_signs_in(node):
+    user = User(await PasswordHasher().hash("password"), 0, "", "")
+    await node.records.commit(policy.ADMIN, [USERS.put("anna", user)], within_s=60)
+    assert await node.sign_in("anna", password="password")
+
+
+@pytest.mark.parametrize("password", ["Summer2026!", "password-1234"])
 async def test_a_weak_password_warns_or_is_refused(node, password):
     name = "zqx.vrbnik.wlt"
     created = await node.send("POST /users", name=name, password=password)
