@@ -165,7 +165,7 @@ restore:
   backup: ""
   # Replay the archived log up to this time, such as `"2026-01-31T12:00:00Z"`. Default: its end.
   until: ""
-  # Under the regulated profile, restore even without the ledger of revocations and erasures.
+  # Restore even without the ledger of revocations and erasures.
   allowMissingLedger: false
 
 # Name of this release's location. Default: `primary`.

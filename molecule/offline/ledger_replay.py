@@ -1,6 +1,7 @@
 """Carry revocations and erasures from the newest ledger into a restored or recovered cluster.
 
-Invariant: under the regulated profile, no credential survives unless a ledger vouches for it.
+Invariant: without a usable ledger, only the operator can let a restore continue. Under the
+regulated profile, no credential survives it then.
 """
 
 import asyncio
@@ -103,19 +104,26 @@ class LedgerSearch:
         return LedgerResult()
 
 
-def enforce_profile(
+def require_ledger(
     result: LedgerResult, state: ClusterState, config: NodeConfig, *, allow_missing: bool
 ) -> LedgerResult:
-    """Under the regulated profile, answer a problem with `Conflict` or by revoking everything."""
-    if not result.problem or not config.security.is_regulated:
+    """Raise `Conflict` for a problem unless it is allowed. If regulated, revoke everything."""
+    if not result.problem:
         return result
+    is_regulated = config.security.is_regulated
     if not allow_missing:
+        consequence = (
+            "which revokes all API tokens and sessions and disables all local users"
+            if is_regulated
+            else "and then repeat the revocations and erasures that the data lacks"
+        )
         raise Conflict(
             f"revoked access and erased data could return, because {result.problem}. Provide the "
-            f"newest {ledger.SUFFIX} files and their key, and remove damaged ones. If they are "
-            "lost, pass --allow-missing-ledger, which revokes all API tokens and sessions and "
-            "disables all local users"
+            f"newest {ledger.SUFFIX} files and their key, and remove damaged ones. If there are "
+            f"none, pass --allow-missing-ledger, {consequence}"
         )
+    if not is_regulated:
+        return result
     kinds = (TOKENS.name, SESSIONS.name, USERS.name)
     values = {key: value for key, (value, _) in ledger.records_of(state, kinds).items()}
     values |= {(each.kind, each.name): each.value for each in result.changes if each.kind in kinds}

@@ -29,7 +29,7 @@ from molecule.node.clocks import cluster_clock
 from molecule.offline import backup_loader, generation_bootstrap, liveness_check
 from molecule.offline.backup_loader import STATE_FILE, LoadedBackup
 from molecule.offline.generation_bootstrap import FirstVoter
-from molecule.offline.ledger_replay import LedgerResult, LedgerSearch, enforce_profile
+from molecule.offline.ledger_replay import LedgerResult, LedgerSearch, require_ledger
 from molecule.offline.log_replay import LogReplay, ReplayResult
 from molecule.offline.replica_reader import count_by_state
 from molecule.raft.runtime.data_directory import lock_directory
@@ -117,7 +117,7 @@ async def restore(
 
     `target` says how far to replay the archived log; None restores only the backup. Raises
     `Conflict` if the directory is not empty, the cluster name differs without `sandbox`, another
-    voter is reachable, the log does not reach the target, or a required ledger is missing. A
+    voter is reachable, the log does not reach the target, or the ledger is missing. A
     failed restore leaves the directory as it was.
     """
     started_at = time.monotonic()
@@ -155,7 +155,7 @@ async def _populate(
     try:
         loaded, log = await _load_into_directory(source, config, target)
         ledger = await _read_ledger(source, loaded, config.backup)
-        ledger = enforce_profile(
+        ledger = require_ledger(
             ledger, loaded.machine.state, config, allow_missing=allow_missing_ledger
         )
         first_voter = await asyncio.to_thread(_bootstrap, folder, config, loaded, ledger)

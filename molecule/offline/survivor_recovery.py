@@ -20,7 +20,7 @@ from molecule.node.clocks import cluster_clock
 from molecule.node.standby import fence_files
 from molecule.offline import generation_bootstrap, liveness_check, replica_reader
 from molecule.offline.generation_bootstrap import FirstVoter
-from molecule.offline.ledger_replay import LedgerResult, LedgerSearch, enforce_profile
+from molecule.offline.ledger_replay import LedgerResult, LedgerSearch, require_ledger
 from molecule.offline.replica_reader import StoredReplica
 from molecule.raft.model.settings import RaftLimits
 from molecule.raft.runtime.data_directory import open_data_directory
@@ -48,7 +48,7 @@ async def recover(
     if (fence := fence_files.read(config, fence_files.FENCED)) is not None:
         await liveness_check.check_unreachable(fence.peers)
     ledger = await _read_ledger(config, replica)
-    ledger = enforce_profile(
+    ledger = require_ledger(
         ledger, replica.machine.state, config, allow_missing=allow_missing_ledger
     )
     first_voter = FirstVoter(

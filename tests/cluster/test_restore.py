@@ -190,7 +190,7 @@ async def recover_from_one(cluster: ResizableCluster) -> None:
 
     await offline("inspect", "--data", place.data)
     words = ("--survivor", "n1", "--lost", "n2", "n3", "--i-know-writes-may-be-lost")
-    await offline("recover", "--config", place.config, *words)
+    await offline("recover", "--config", place.config, *words, "--allow-missing-ledger")
     cluster.local.start(place)
     await cluster.local.wait_until_ready(place)
     await let_go(cluster, accepted)

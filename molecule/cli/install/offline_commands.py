@@ -29,8 +29,9 @@ AllowMissingLedger = Annotated[
     bool,
     Parameter(
         help=(
-            "Under the regulated profile, continue without the ledger of revocations and "
-            "erasures. This revokes all API tokens and sessions, and disables all local users."
+            "Continue without the ledger, although revoked access and erased data can return. "
+            "Under the regulated profile, this revokes all API tokens and sessions, and disables "
+            "all local users."
         ),
         negative="",
     ),
@@ -100,7 +101,7 @@ def verify_backup(
         output.print_status(f"the archived log ends there because: {result['log_ends_because']}")
     if result["ledger_problem"]:
         output.print_status(
-            f"warning: a restore could undo revocations and erasures: {result['ledger_problem']}"
+            f"warning: a restore needs --allow-missing-ledger: {result['ledger_problem']}"
         )
 
 

@@ -11,7 +11,7 @@ from molecule.cluster.apply import StateMachine
 from molecule.cluster.state.entry_changes import EntryResult
 from molecule.config import Limits, NodeConfig, Peer, TlsFiles
 from molecule.model.naming.ids import Digest
-from molecule.node.backup import file_format, log_segment
+from molecule.node.backup import file_format, ledger, log_segment
 from molecule.node.backup.file_format import Manifest
 from molecule.node.backup.log_segment import LogManifest, SegmentName
 from molecule.node.documents.payload_store import digest_of
@@ -125,9 +125,16 @@ async def archive(
     return path
 
 
-async def write_backup(replica: Replica, folder: Path, documents: Sequence[bytes] = ()) -> Path:
+async def write_backup(
+    replica: Replica, folder: Path, documents: Sequence[bytes] = (), *, has_ledger: bool = True
+) -> Path:
     """Write a backup of this replica and these documents, and return its path."""
     folder.mkdir(exist_ok=True)
+    if has_ledger:
+        state = replica.state
+        origin = ledger.Origin("test", state.generation.number, state.index, NOW_MS, ("birth2",))
+        content = ledger.encode(origin, ledger.records_of(state), KEY)
+        (folder / "test.n2.birth2.ledger").write_bytes(content)
     store = await StateStore.create(folder / "state.db", limits=LIMITS)
     store.stage(storage_rows.snapshot_batch(replica.machine.take_dirty()))
     await store.flush()

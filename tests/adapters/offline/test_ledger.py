@@ -34,7 +34,7 @@ class Scene:
         self.change("token", kept=b"{}", revoked=b"{}")
         self.change("session", kept=b"{}", revoked=b"{}")
         self.change("user", u1=USERS.put("u1", User("hash", 0, "", "")).value)
-        self.backup = await write_backup(self.replica, self.folder / "copy")
+        self.backup = await write_backup(self.replica, self.folder / "copy", has_ledger=False)
         self.change("token", revoked=b"")
         self.change("session", revoked=b"")
 
@@ -71,12 +71,14 @@ async def test_the_newest_ledger_is_applied(tmp_path):
     assert {name: record.value for name, record in kinds["erasure"].items()} == erasures
 
 
-async def test_the_standard_profile_reports_a_missing_ledger(tmp_path):
+async def test_a_restore_without_its_ledger_needs_the_operators_consent(tmp_path):
     scene = Scene(tmp_path)
     await scene.back_up()
-    summary, kinds = await scene.restore("standard")
+    with pytest.raises(Conflict, match="--allow-missing-ledger"):
+        await scene.restore("standard")
+    summary, kinds = await scene.restore("standard", allow_missing_ledger=True)
     assert "no .ledger file" in summary["ledger_problem"]
-    assert "kept" in kinds["token"]
+    assert set(kinds["token"]) == {"kept", "revoked"}
 
 
 @pytest.mark.parametrize("fault", ["missing", "outdated", "foreign", "truncated", "empty"])
@@ -90,8 +92,9 @@ async def test_the_regulated_profile_fails_safe(tmp_path, fault):
     if fault in ("truncated", "empty"):
         file = await scene.write_ledger()
         file.write_bytes(file.read_bytes()[: -1 if fault == "truncated" else 0])
-    with pytest.raises(Conflict, match="--allow-missing-ledger"):
-        await scene.restore("regulated")
+    for profile in ("standard", "regulated"):
+        with pytest.raises(Conflict, match="--allow-missing-ledger"):
+            await scene.restore(profile)
     summary, kinds = await scene.restore("regulated", allow_missing_ledger=True)
     assert summary["all_credentials_revoked"]
     assert list(kinds) == ["user"]
