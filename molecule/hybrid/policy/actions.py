@@ -34,6 +34,7 @@ class PolicyActions:
         self._refuse_at_hub()
         version = context.records.version(STORED_POLICY, RECORD_NAME)
         policy = changes.apply(self._file, self._stored(), call.arguments)
+        changes.require_readable(policy, rules=context.state().rules_version)
         view = self._view(policy)
         await commit(
             context, STORED_POLICY.put(RECORD_NAME, policy, expected=version), by=call.actor

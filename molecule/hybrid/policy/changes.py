@@ -15,12 +15,13 @@ from molecule.hybrid.policy.stored_policy import (
     StoredPolicy,
     StoredSetting,
 )
-from molecule.model.errors import Conflict, InvalidInput
+from molecule.model.errors import Conflict, InvalidInput, WrongState
 from molecule.model.hybrid.report import PATTERNS_MAX
 from molecule.model.operations.hybrid.site_policy import PolicyArguments
 from molecule.model.settings.hybrid_settings import AllowedPerEnvironment, SiteSettings
 from molecule.model.settings.named_policies import POLICIES, NamedPolicy
 
+_ERASE_RULES: Final = 13
 _WILDCARD: Final = re.compile(r"[][*?]")
 
 
@@ -52,6 +53,16 @@ def apply(file: SiteSettings, stored: StoredPolicy, change: PolicyArguments) -> 
             _require_within_file(name, entries, file)
         settings[name] = StoredSetting(tuple(dict.fromkeys(entries)), name in limited)
     return StoredPolicy(settings)
+
+
+def require_readable(policy: StoredPolicy, *, rules: int) -> None:
+    """Raise `WrongState` if a voter that is not yet upgraded could not read the policy."""
+    opt_ins = {each.opt_in for setting in policy.settings.values() for each in setting.entries}
+    if "erase" in opt_ins and rules < _ERASE_RULES:
+        raise WrongState(
+            "`erase`, which the policy `full` includes, cannot be allowed before "
+            "`molecule upgrade finalize`; finalize first, or add `--no-allow erase`"
+        )
 
 
 def _named(

@@ -66,7 +66,7 @@ ERASE = ActionOperation(
     scope=Scope.ENVIRONMENT,
     response=ErasureReport,
     needs_worker=True,
-    runs=Relayed(follows_environment=False, opt_in=None),
+    runs=Relayed(follows_environment=False, opt_in="erase"),
     at_sites=HubOnly(
         "The search for data to erase",
         "molecule erase --environment {environment} --track NAME=VALUE",

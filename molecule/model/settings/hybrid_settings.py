@@ -8,7 +8,7 @@ from molecule.model.settings.hub_address import LinkAddress
 from molecule.model.settings.storage_settings import Settings
 
 Shared = Literal["business_keys", "error_messages", "logs", "payloads", "structure"]
-Allowed = Literal["operate", "design", "administer", "upgrade"]
+Allowed = Literal["operate", "design", "erase", "administer", "upgrade"]
 AllowedPerEnvironment = Literal["operate", "design"]
 
 
@@ -51,7 +51,7 @@ class SiteSettings(Settings):
         (),
         description=(
             "What the hub may do besides deploying, monitoring and repairing: `operate`, `design`, "
-            "`administer` and `upgrade`."
+            "`erase`, `administer` and `upgrade`."
         ),
     )
     per_environment: dict[str, EnvironmentOptIns] = Field(

@@ -23,7 +23,7 @@ class NamedPolicy:
 
 POLICIES: Final[dict[PolicyName, NamedPolicy]] = {
     "monitor": NamedPolicy("deploy, and see metadata", allow_control=False),
-    "standard": NamedPolicy("also retry, cancel, pause, repair and erase (the default)"),
+    "standard": NamedPolicy("also retry, cancel, pause and repair (the default)"),
     "operate": NamedPolicy("also run now, and operate triggers and queues", allow=("operate",)),
     "develop": NamedPolicy(
         "also test connections and run steps, seeing column names but no values",
@@ -31,7 +31,7 @@ POLICIES: Final[dict[PolicyName, NamedPolicy]] = {
         allow=("operate", "design"),
     ),
     "full": NamedPolicy(
-        "also see all data, and administer and upgrade the site",
+        "also see and erase all data, and administer and upgrade the site",
         share=get_args(Shared),
         allow=get_args(Allowed),
     ),

@@ -25,7 +25,16 @@ async def test_a_site_erases_for_its_hub_without_confirming_the_key(hybrid, caps
     await site.all_completed([execution])
 
     words = ["erase", "--track", f"patient={PERSON}", "--site", "east", "--yes"]
-    status = await asyncio.to_thread(main, [*words, "--context", str(folder / "context.json")])
+    words += ["--context", str(folder / "context.json")]
+    assert await asyncio.to_thread(main, words) != 0
+    assert "--allow erase" in "".join(capsys.readouterr())
+    assert "was erased" not in (await site.get(f"/api/v1/executions/{execution}")).text
+
+    (await site.post("/api/v1/uplink/policy", {"add": {"allow": ["erase"]}})).raise_for_status()
+    try:
+        status = await asyncio.to_thread(main, words)
+    finally:
+        await site.post("/api/v1/uplink/policy", {"reset": True})
     printed = "".join(capsys.readouterr())
     assert status == 0, printed
     assert "erasing: [withheld by the site: business_keys]" in printed

@@ -30,10 +30,10 @@ import styles from "./sites.module.css";
 
 const POLICIES: Record<NonNullable<Schema<"PolicyBody">["policy"]>, string> = {
   monitor: "deploy, and see metadata",
-  standard: "also retry, cancel, pause, repair and erase",
+  standard: "also retry, cancel, pause and repair",
   operate: "also run now, and operate triggers and queues",
   develop: "also test connections and steps, without values",
-  full: "also see all data, administer and upgrade",
+  full: "also see and erase all data, administer and upgrade",
 };
 
 const ADD = { permission: "site.add" };

@@ -73,6 +73,7 @@ export const SHARED_KINDS: Record<string, string> = {
 export const ALLOWED_KINDS = {
   operate: "Operate triggers, queues and tables",
   design: "Test connections and steps",
+  erase: "Erase a person's data",
   administer: "Doctor, logs, drains and backups",
   upgrade: "Upgrade",
 };

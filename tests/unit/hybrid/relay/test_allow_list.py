@@ -13,7 +13,7 @@ from molecule.model.operations.declaration.placement import Relayed
 RELEASED_OPERATIONS = """
     activity alert alert_acknowledge alerts approval approvals balance balances begin_bulk bulk
     bulk_items bulks cancel cluster connection connections deadletter deadletters discard
-    documents environment environments erase execution executions failed_step failures
+    documents environment environments execution executions failed_step failures
     in_doubt_request items network node nodes pause pause_trigger postmortem postmortems process
     processes progress queues records redrive rejected_rows release repeats replay replication
     resolve resume resume_execution resume_trigger retry_edited steer steps stop_bulk timeline
