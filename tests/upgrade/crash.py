@@ -57,7 +57,7 @@ def continue_from_backup(source: Path, folder: Path, facts: dict[str, Any]) -> d
     """Restore the backup into a new node, and finish its work."""
     restored = folder / "restored"
     shutil.copytree(folder / "backups", restored / "backups")
-    command = restore_command(restored)
+    command = restore_command(restored, source=source)
     with running_node(source, restored, now_ms=facts["restart_at_ms"], prepare=command) as api:
         return _finish(api, facts, is_restored=True)
 

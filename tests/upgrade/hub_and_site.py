@@ -85,7 +85,7 @@ def restore_backup(source: Path, folder: Path, facts: dict[str, Any]) -> dict[st
     """Restore the hub's newest backup and its log into a new node, and return what that shows."""
     restored = folder / "restored"
     shutil.copytree(folder / "hub/backups", restored / "backups")
-    command = restore_command(restored)
+    command = restore_command(restored, source=source)
     with running_node(source, restored, now_ms=facts["restart_at_ms"], prepare=command) as api:
         return _read_back(api, facts)
 

@@ -233,10 +233,14 @@ def running_node(
             _stop(process)
 
 
-def restore_command(folder: Path, options: str = "--latest") -> str:
+def restore_command(
+    folder: Path, options: str = "--latest", *, source: Path = releases.ROOT
+) -> str:
     """Return the command that restores the newest backup in `folder/backups`."""
     files = (folder / "backups").iterdir()
     backup = max(path.name for path in files if path.suffix not in (".log", ".ledger", ".settings"))
+    if source == releases.ROOT and not any((folder / "backups").glob("*.ledger")):
+        options += " --allow-missing-ledger"
     return f"cluster restore backups/{backup} --config config.yaml {options}"
 
 

@@ -2,6 +2,7 @@
 
 import asyncio
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -21,6 +22,8 @@ from tests.unit.cluster.builders import NOW_MS, Replica, stored
 
 BOUNDS = RaftLimits(segment_bytes=256 * 1024)
 DIGEST = "ab" * 32
+
+recover = partial(survivor_recovery.recover, allow_missing_ledger=True)
 
 
 class Kept(StateMachine):
@@ -67,7 +70,7 @@ def survivor(folder: Path, members: Configuration | None = None) -> Path:
 async def test_the_loss_is_listed_and_what_was_active_is_held(tmp_path: Path) -> None:
     data = survivor(tmp_path / "n1")
     before = await replica_reader.read(data)
-    result = await survivor_recovery.recover(config(data), ["n2", "n3"], now_ms=NOW_MS + 1_000)
+    result = await recover(config(data), ["n2", "n3"], now_ms=NOW_MS + 1_000)
     assert result["executions"] == {"ASSIGNED": 1}
     assert result["may_lack_after_index"] == before.journal.last_index
     assert (result["missing_documents"], result["executions_without_documents"]) == (1, ["runs"])
@@ -80,9 +83,9 @@ async def test_the_loss_is_listed_and_what_was_active_is_held(tmp_path: Path) ->
 async def test_an_interrupted_recovery_can_be_repeated(tmp_path: Path) -> None:
     data = survivor(tmp_path / "n1")
     identity = (data / "identity.json").read_bytes()
-    await survivor_recovery.recover(config(data), ["n2", "n3"], now_ms=NOW_MS)
+    await recover(config(data), ["n2", "n3"], now_ms=NOW_MS)
     (data / "identity.json").write_bytes(identity)  # killed directly before its last write
-    await survivor_recovery.recover(config(data), ["n2", "n3"], now_ms=NOW_MS)
+    await recover(config(data), ["n2", "n3"], now_ms=NOW_MS)
     after = await replica_reader.read(data)
     assert after.configuration.voters[0].birth == after.identity.birth
     assert replica_reader.count_by_state(after.machine) == {"HELD": 1}
@@ -93,8 +96,8 @@ async def test_the_last_standby_replica_can_be_recovered_even_if_fenced(tmp_path
     data = survivor(tmp_path / "n1", Configuration((Member("n2"),), standby))
     fence_files.write(config(data), fence_files.FENCED, fence_files.Marker(1, {}))
     with pytest.raises(Conflict, match="all other standby replicas"):
-        await survivor_recovery.recover(config(data), ["n2"], now_ms=NOW_MS)
-    await survivor_recovery.recover(config(data), ["n2", "n3"], now_ms=NOW_MS)
+        await recover(config(data), ["n2"], now_ms=NOW_MS)
+    await recover(config(data), ["n2", "n3"], now_ms=NOW_MS)
     assert (await replica_reader.read(data)).configuration.voter_ids == ("n1",)
     assert fence_files.read(config(data), fence_files.FENCED) is None
 
@@ -120,7 +123,7 @@ async def test_a_lost_voter_that_answers_is_not_lost(tmp_path: Path) -> None:
         peers = tuple(peer.model_copy(update={"rpc": f"127.0.0.1:{port}"}) for peer in known.peers)
         given = known.model_copy(update={"peers": peers})
         with pytest.raises(Conflict, match="n2 is reachable"):
-            await survivor_recovery.recover(given, ["n2", "n3"], now_ms=NOW_MS)
+            await recover(given, ["n2", "n3"], now_ms=NOW_MS)
 
 
 @pytest.mark.parametrize(
@@ -136,7 +139,7 @@ async def test_recovery_is_refused_with_a_surviving_majority_or_invalid_lost_vot
 ) -> None:
     data = survivor(tmp_path / "n1")
     with pytest.raises(error, match=told):
-        await survivor_recovery.recover(config(data), lost, now_ms=NOW_MS)
+        await recover(config(data), lost, now_ms=NOW_MS)
 
 
 def test_a_voter_left_out_of_a_recovery_stops_and_is_ignored() -> None:

@@ -337,7 +337,7 @@ async def test_a_grant_to_an_unknown_user_warns_and_makes_no_admin(node, has_sin
     if has_single_sign_on:
         await node.sessions.create("bob", provider="oidc", within_s=60)
     else:
-        await node.user("bob")
+        await node.user("bob", keep_grants=True)
     assert "warnings" not in await node.send("POST /grants", **typo)
     await node.send("DELETE /users/anna")
 
