@@ -83,7 +83,11 @@ test("an admin creates a user, and a token that works until it is revoked", asyn
   await open("admin", "/access");
   await button(page, "Create user").click();
   await page.getByRole("dialog").getByLabel("Role").selectOption("operator");
-  await confirm(page, "Create", { Name: user, Password: unique("plum-kettle"), Environments: "dev" });
+  await confirm(page, "Create", {
+    Name: user,
+    Password: unique("plum-kettle"),
+    Environments: "dev",
+  });
   await expect(row(page, user)).toContainText("operator (dev)");
 
   await page.getByRole("tab", { name: "API tokens" }).click();

@@ -25,7 +25,7 @@ async function become(caller: object | null) {
   vi.stubGlobal("fetch", async (url: string) =>
     Response.json(url.endsWith("/methods") ? { signed_in: !!caller } : caller),
   );
-  await queryClient.fetchQuery({ queryKey: CALLER_KEY, queryFn: loadCaller });
+  await queryClient.query({ queryKey: CALLER_KEY, queryFn: loadCaller });
 }
 
 beforeEach(async () => {

@@ -169,6 +169,8 @@ class Round:
         send = self.send
         for part in ("log?limit=500", "diagnostics", "drain-plan"):
             await send(f"GET nodes/n1/{part}")
+        unknown = {"executions": ["e" + "0" * 20], "plan": True}
+        await send(f"POST environments/{ENVIRONMENT}/erase", fails=True, **unknown)
         await send("GET upgrade")
         await send("POST cluster/maintenance", mode="off")
         await send("POST nodes/n1/undrain")

@@ -208,8 +208,13 @@ async def control_everything(relayed: RelayedSite) -> None:
     await relayed.get(f"alerts/{alert['id']}")
     await relayed.send("POST", f"alerts/{alert['id']}/acknowledge", {})
     erase = f"environments/{ENVIRONMENT}/erase"
+    person = {"key_name": "patient", "key_value": "unknown"}
+    assert "--allow erase" in (await relayed.send("POST", erase, person)).json()["detail"]
+    policy = "/api/v1/uplink/policy"
+    (await relayed.site.post(policy, {"add": {"allow": ["erase"]}})).raise_for_status()
     assert (await post(erase, executions=list(executions.values()), plan=True))["summary"]
-    assert (await post(erase, key_name="patient", key_value="unknown"))["complete"]
+    assert (await post(erase, **person))["complete"]
+    (await relayed.site.post(policy, {"remove": {"allow": ["erase"]}})).raise_for_status()
 
 
 def files_of(hub: Member) -> bytes:

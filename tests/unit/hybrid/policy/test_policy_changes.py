@@ -8,7 +8,7 @@ import pytest
 from molecule.hybrid.policy import changes
 from molecule.hybrid.policy.stored_policy import StoredPolicy, effective, settings_in
 from molecule.hybrid.residency import Residency
-from molecule.model.errors import Conflict, InvalidInput
+from molecule.model.errors import Conflict, InvalidInput, WrongState
 from molecule.model.settings.hybrid_settings import SiteSettings
 
 FULL = {"policy": "full"}
@@ -24,6 +24,15 @@ def after(*commands, file=None, edited=None) -> Residency:
 
 def test_the_standard_policy_is_the_default():
     assert dict(after(FULL, {"policy": "standard"}).settings) == dict(SiteSettings())
+
+
+def test_erasure_is_allowed_only_once_every_voter_can_read_that():
+    full = changes.apply(SiteSettings(), StoredPolicy(), FULL)
+    changes.require_readable(full, rules=13)
+    with pytest.raises(WrongState, match="upgrade finalize"):
+        changes.require_readable(full, rules=12)
+    rest = changes.apply(SiteSettings(), StoredPolicy(), {**FULL, "remove": {"allow": ["erase"]}})
+    changes.require_readable(rest, rules=12)
 
 
 def test_an_environment_gets_no_power_over_the_whole_site():

@@ -21,8 +21,8 @@ RELEASED_OPERATIONS = """
 """
 RELEASED_PARAMETERS = """
     action all answer answers cancel cursor dismiss effect environment error_class error_code
-    exclude execution executions filter from from_environment id include include_superseded
-    key_name key_value lever limit max options overwrite part_of plan process promotion q rate
+    execution filter from from_environment id include_superseded
+    lever limit max options overwrite part_of plan process promotion q rate
     reason repeat retry_of search show since skip sort state step superseded until version
     window window_ms
 """
@@ -89,6 +89,7 @@ def test_without_opt_ins_a_site_accepts_exactly_the_released_parameters(shared):
     ("name", "parameters", "setting", "entry"),
     [
         ("syncs", {}, "allow", "operate"),
+        ("erase", {}, "allow", "erase"),
         ("steer", {"lever": "trip"}, "allow", "operate"),
         ("executions", {"track.patient": "7"}, "share", "business_keys"),
         ("begin_bulk", {"filter": {"error": "jones"}}, "share", "error_messages"),
