@@ -3,7 +3,7 @@
 import json
 import os
 import sqlite3
-from collections.abc import Iterator
+import tempfile
 from contextlib import closing
 from pathlib import Path
 from typing import Any
@@ -15,28 +15,57 @@ from molecule.connector_base.file.watch.folder_scanner import FileVersion
 from molecule.connector_base.support import node_files
 from molecule.connector_base.support.node_files import NODE, REFUSED
 from molecule.connectors.file.watch.local_folder import LocalFolder
+from molecule.connectors.object.watched_folder import ObjectFolder
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, NotFound, StepError
 from molecule.model.naming.members_file import FILE as MEMBERS
 from molecule.model.settings.backup_settings import BackupSettings
-from molecule.raft.runtime.data_directory import CURRENT, LOCK
+from molecule.node.backup.destinations import temporary_directory
+from molecule.node.standby.fence_files import FENCED, REJOINED, Marker
+from molecule.offline.standby_rejoin import old_data_folder
+from molecule.raft.runtime.data_directory import BEFORE_UPGRADE, CURRENT, LOCK
 from molecule.raft.runtime.identity_file import FILE as IDENTITY
+from molecule.support.release_folder import BUNDLES, LINK, REQUEST
+from tests.adapters.worker.security.test_node_secrets import a_config
 from tests.components.builders import a_call, a_client, a_context, a_document, a_step
 
 KEYS = ("ca.key", "master.key", "admin-token", "admin-token.sha256", "backup.key", "bucket")
-OF_NODE = ("node.key", "gateway.key", "data/CURRENT", "data/generations/1/state.db")
-OWN = (*KEYS, *(f"{node}/{name}" for node in ("n1", "n2") for name in OF_NODE))
+OF_NODE = (
+    "node.key",
+    "gateway.key",
+    "data/CURRENT",
+    "data/storage.key",
+    "data/generations/1/state.db",
+)
+IN_FOLDERS = (
+    "backups/1.backup",
+    "backups/1.log",
+    "n1/data/fenced-1/generations/1/state.db",
+    "n2/data/fenced-12/unreplicated.json",
+    "n1/data/before-upgrade/state.db",
+    "n1/data/bundles/a",
+    "tmp/molecule-verify-abcd1234/state.db",
+)
+PASSING = ("n1/data/storage.key.new", "n1/data/a-1-1.pending-tokens", "n1/data/fenced.json")
+OWN = (
+    *KEYS,
+    *IN_FOLDERS,
+    *PASSING,
+    *(f"{node}/{name}" for node in ("n1", "n2") for name in OF_NODE),
+)
 OF_PEOPLE = ("inbox/a.json", "n1/data/inbox/a.json", "n1/data/a.json", "ca.pem", "n1/node.pem")
+OF_PEOPLE += ("backups-of-shop/a.json", "inbox/fenced-1/a.json", "n1/data/fenced-goods/a.json")
 
 
 @pytest.fixture
-def place(tmp_path: Path) -> Iterator[Path]:
+def place(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """A local cluster of two with folders of people among its own; this process works for `n1`."""
     for name in (*OWN, *OF_PEOPLE):
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_text('"own"' if name in OWN else '"free"')
     of_node = tmp_path / "n1"
     ca, certificate = str(tmp_path / "ca.pem"), str(of_node / "node.pem")
+    monkeypatch.setattr(tempfile, "tempdir", str(tmp_path / "tmp"))
     kept = node_files.NodeFiles()
     kept.keep(
         NodeConfig(
@@ -49,16 +78,14 @@ def place(tmp_path: Path) -> Iterator[Path]:
             master_key=f"file:{tmp_path / 'master.key'}",
             admin_token_file=str(tmp_path / "admin-token.sha256"),
             backup=BackupSettings(
-                to="s3://kept/here",
+                to=str(tmp_path / "backups"),
                 key=f"file:{tmp_path / 'backup.key'}",
                 credential=f"file:{tmp_path / 'bucket'}",
             ),
         )
     )
-    with pytest.MonkeyPatch.context() as patch:
-        for name in ("_protected_paths", "_resolved_paths"):
-            patch.setattr(NODE, name, getattr(kept, name))
-        yield tmp_path
+    monkeypatch.setattr(NODE, "__dict__", vars(kept))
+    return tmp_path
 
 
 async def performed(root: Path, config: str, value: Any = None) -> Any:
@@ -93,7 +120,8 @@ async def test_no_file_operation_gets_at_files_of_a_node_below_any_root(
             with pytest.raises(StepError) as raised:
                 await performed(root, config, {})
             assert is_refused(raised.value), (config, raised.value)
-    if "generations" not in name:  # of folders the folder is known, not each file in it
+    # Only the inodes of fixed names are known, and a connection cannot create a hard link.
+    if "generations" not in name and name not in (*IN_FOLDERS, *PASSING):
         with pytest.raises(StepError, match="belongs to the node"):
             await performed(place, "{type: file.read, connection: c, path: twin}")
     assert (place / name).read_text() == '"own"'
@@ -158,8 +186,11 @@ def execute(text: str) -> str:
     return json.dumps({"type": "sql.execute", "statement": text, "effect": "idempotent"})
 
 
-async def test_sqlite_opens_no_database_of_the_node(place: Path) -> None:
-    state, free = place / "n1/data/generations/1/state.db", place / "inbox/late.db"
+@pytest.mark.parametrize(
+    "own", ["n1/data/generations/1/state.db", "backups/1.backup", IN_FOLDERS[2]]
+)
+async def test_sqlite_opens_no_database_of_the_node(place: Path, own: str) -> None:
+    state, free = place / own, place / "inbox/late.db"
     for database in (state, free):
         database.unlink(missing_ok=True)
         with closing(sqlite3.connect(database)) as made, made:
@@ -207,4 +238,45 @@ def test_processes_are_closed_and_figures_of_the_machine_are_not(place: Path, na
 
 
 def test_the_names_in_a_data_folder_are_those_that_nodes_use() -> None:
-    assert {CURRENT, LOCK, IDENTITY, MEMBERS} <= set(node_files.IN_DATA)
+    assert {CURRENT, LOCK, IDENTITY, MEMBERS, BEFORE_UPGRADE} <= set(node_files.IN_DATA)
+
+
+def test_what_a_node_creates_later_is_closed_too(place: Path) -> None:
+    config = a_config(place / "n1")
+    with temporary_directory() as scratch:
+        for path in (
+            old_data_folder(config, Marker(7, {})),
+            *(Path(config.data, name) for name in (FENCED, REJOINED, BUNDLES, REQUEST, LINK)),
+            Path(scratch, "state.db"),
+        ):
+            with pytest.raises(PermissionError):
+                NODE.checked(path)
+
+
+async def test_no_object_connection_reaches_the_backups_in_a_bucket(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    kept = node_files.NodeFiles()
+    backup = BackupSettings(to="s3://lake/kept/")
+    kept.keep(a_config(tmp_path).model_copy(update={"backup": backup}))
+    monkeypatch.setattr(NODE, "__dict__", vars(kept))
+    access = "endpoint: 'http://127.0.0.1:9', tls: 'off', region: r, anonymous: true"
+    with pytest.raises(StepError, match="belongs to the node"):
+        await a_client("object", f"{{url: s3://lake/kept/1, {access}}}").open()
+    above = a_client("object", f"{{url: s3://lake, {access}}}")
+    above.check_name("kept-orders/1.json")
+    for config in (
+        "{type: object.get, connection: c, path: kept/1.backup}",
+        "{type: object.put, connection: c, path: kept/1.json}",
+        "{type: object.delete, connection: c, path: kept/1.backup}",
+        "{type: object.list, connection: c, path: kept}",
+    ):
+        operation = a_step(config).component
+        request = operation.prepare(a_document({}), a_context())
+        with pytest.raises(StepError) as raised:
+            await operation.perform(above, request, a_call())
+        assert is_refused(raised.value), config
+    watched = ObjectFolder(above)
+    for attempt in (watched.files("kept"), watched.move("a", "kept/1.backup", None)):
+        with pytest.raises(StepError, match="belongs to the node"):
+            await attempt

@@ -18,7 +18,9 @@ from molecule.connector_base.object.providers import (
     create_store,
 )
 from molecule.connector_base.support import proxies, tls
-from molecule.model.errors import InvalidConfig
+from molecule.connector_base.support.node_files import NODE, REFUSED
+from molecule.model.effect import ErrorClass
+from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.settings.outbound_list import MACHINE_IDENTITY, Destination
 
 if TYPE_CHECKING:
@@ -109,10 +111,21 @@ class Bucket:
 
     async def open(self) -> "ObjectStore":
         """Read the secrets and the CA file, and create a client without sending any request."""
+        self.check_name("")
         self.secret = self._credential(self._reference) if self._reference else None
         self.ca = await asyncio.to_thread(self._read_ca)
         self.proxy = proxies.url_with_login(self._settings, self._credential)
         return self.create_store()
+
+    def check_name(self, name: str) -> None:
+        """Raise `StepError` if `name` is among the cluster's backups, whatever the endpoint is."""
+        address = self.address
+        parts = (address.account, address.bucket, address.prefix, *name.split("/"))
+        url = f"{address.kind}://{'/'.join(filter(None, parts))}"
+        if NODE.is_backup(url):
+            raise StepError(
+                f"{url}: {REFUSED}", error_class=ErrorClass.PERMANENT, error_code="not_allowed"
+            )
 
     def create_store(self, headers: dict[str, str] | None = None) -> "ObjectStore":
         """Create another client of the opened bucket, which adds `headers` to its requests."""

@@ -105,6 +105,7 @@ class Storage:
         if self.bucket is not None:
             if name:
                 folders.check_name(name)
+                self.bucket.check_name(name)
             address = self.bucket.address
             path = "/".join(filter(None, (address.bucket, address.prefix, name)))
             return f"{address.kind}://{path}"

@@ -93,6 +93,7 @@ class ObjectClient:
     def __init__(self, settings: Config, credential: Callable[[str], str]) -> None:
         self._bucket = Bucket(settings, credential)
         self.address = self._bucket.address
+        self.check_name = self._bucket.check_name
         self.file_bytes_max = settings.integer("file_bytes_max")
         self.record_bytes_max = settings.integer("record_bytes_max")
         self.copy_bytes_max = settings.integer("copy_bytes_max")
@@ -116,7 +117,7 @@ class ObjectClient:
         now = asyncio.get_running_loop().time()
         call = CallContext(EffectKey("test"), _TEST_TIMEOUT_S, now + _TEST_TIMEOUT_S, lambda: None)
         contents = "no objects"
-        async with self.slot_for_call(self.address.bucket, call):
+        async with self.slot_for_call("", call):
             async for _ in self.store.list(chunk_size=1):
                 contents = "objects"
                 break
@@ -128,7 +129,8 @@ class ObjectClient:
 
         Store errors raised in the block become `StepError`s.
         """
-        state = CallState(call)
+        self.check_name(name)
+        state, label = CallState(call), name or self.address.bucket
         try:
             async with (
                 transfer_limit(call),
@@ -138,9 +140,9 @@ class ObjectClient:
                 yield state
         except Exception as error:
             if isinstance(error, TimeoutError) and not state.has_slot:
-                message = f"{name}: timed out waiting for a free slot in the pool"
+                message = f"{label}: timed out waiting for a free slot in the pool"
                 raise no_answer(message, "pool_exhausted", sent=None) from None
-            step_error = as_step_error(error, name or self.address.bucket, sent=state.sent)
+            step_error = as_step_error(error, label, sent=state.sent)
             if step_error is None:
                 raise
             raise step_error from None

@@ -6,7 +6,7 @@ each. A move that is repeated after a crash finds the same content at the target
 
 import asyncio
 from collections.abc import AsyncIterator, Mapping
-from contextlib import asynccontextmanager
+from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from typing import BinaryIO, Final
 
 from molecule.connector_base.file.watch.folder_scanner import (
@@ -45,7 +45,7 @@ class ObjectFolder:
         """Return the objects directly under `folder`."""
         bucket = self._client.address.bucket
         try:
-            async with _store_request(folder or bucket):
+            async with self._request(folder):
                 listing = await self._client.store.list_with_delimiter_async(folder or None)
         except FileNotFoundError:
             raise NotFound(f"the bucket {bucket} does not exist") from None
@@ -59,7 +59,7 @@ class ObjectFolder:
 
     async def stat(self, name: str) -> FileVersion | None:
         """Return the current version of an object, or None if it does not exist."""
-        async with _store_request(name):
+        async with self._request(name):
             facts = await stat_object(self._client.store, name)
         return None if facts is None else _to_version(facts)
 
@@ -69,31 +69,32 @@ class ObjectFolder:
 
     async def write(self, name: str, content: bytes) -> None:
         """Write an object, which the store does atomically."""
-        async with _store_request(name):
+        async with self._request(name):
             await self._client.store.put_async(name, content)
 
     async def move(self, name: str, to: str, version: FileVersion | None) -> None:
         """Copy the object, then delete the original."""
-        async with _store_request(name):
+        self._client.check_name(to)
+        async with self._request(name):
             original = await stat_object(self._client.store, name)
         if original is None or version not in (None, _to_version(original)):
             raise FileChanged
-        async with _store_request(name, _COPY_S):
+        async with self._request(name, _COPY_S):
             try:
                 await self._client.store.copy_async(name, to)
             except FileNotFoundError:
                 raise FileChanged from None
-        async with _store_request(name):
+        async with self._request(name):
             if not await self._client.delete_version(name, original):
                 raise FileChanged
 
     async def delete(self, name: str) -> None:
         """Delete an object if it exists."""
-        async with _store_request(name):
+        async with self._request(name):
             await self._client.store.delete_async(name)
 
     async def _chunks(self, name: str) -> AsyncIterator[bytes]:
-        async with _store_request(name):
+        async with self._request(name):
             response = await self._client.store.get_async(name)
         size, size_max = response.meta["size"], self._client.copy_bytes_max
         if size > size_max:
@@ -102,12 +103,18 @@ class ObjectFolder:
             )
         stream = aiter(response.stream(min_chunk_size=_CHUNK_BYTES))
         while True:
-            async with _store_request(name):
+            async with self._request(name):
                 try:
                     chunk = await anext(stream)
                 except StopAsyncIteration:
                     return
             yield bytes(chunk)
+
+    def _request(
+        self, name: str, within_s: float = _RESPONSE_TIMEOUT_S
+    ) -> AbstractAsyncContextManager[None]:
+        self._client.check_name(name)
+        return _store_request(name or self._client.address.bucket, within_s)
 
 
 def _to_version(facts: ObjectInfo) -> FileVersion:
@@ -115,7 +122,7 @@ def _to_version(facts: ObjectInfo) -> FileVersion:
 
 
 @asynccontextmanager
-async def _store_request(name: str, within_s: float = _RESPONSE_TIMEOUT_S) -> AsyncIterator[None]:
+async def _store_request(name: str, within_s: float) -> AsyncIterator[None]:
     """Apply a timeout to one request, and convert its errors to `StepError`.
 
     `FileNotFoundError` propagates unchanged.

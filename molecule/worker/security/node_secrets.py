@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Final
 
 from molecule.config import NodeConfig
-from molecule.connector_base.support.node_files import keys_of
+from molecule.connector_base.support.node_files import NodeFiles
 from molecule.model.errors import InvalidConfig
 from molecule.support import pfx_files
 
@@ -26,6 +26,7 @@ class NodeSecrets:
     """The secrets on this machine that connections may use; unrestricted without `config`."""
 
     def __init__(self, config: NodeConfig | None = None) -> None:
+        self._files = NodeFiles()
         self._own: tuple[Path, ...] = ()
         self._variables: tuple[str, ...] = ()
         self._allowed: tuple[str, ...] = ()
@@ -34,12 +35,14 @@ class NodeSecrets:
         keys = (
             config.master_key or "",
             (config.backup and config.backup.key) or "",
+            (config.backup and config.backup.credential) or "",
             (config.oidc and config.oidc.client_secret) or "",
             (config.ldap and config.ldap.bind_password) or "",
         )
         named = (key.removeprefix(_ENV) for key in keys if key.startswith(_ENV))
         self._variables = (*_NODE_VARIABLES, *named)
-        self._own = (Path(config.data), *keys_of(config), *_KERNEL_DIRECTORIES)
+        self._files.keep(config)
+        self._own = (Path(config.data), *_KERNEL_DIRECTORIES)
         self._allowed = config.credentials_from
 
     def value(self, reference: str) -> str:
@@ -51,7 +54,7 @@ class NodeSecrets:
                 return os.environ[name]
         if kind == "file":
             path = Path(name).resolve()
-            self._check(reference, is_own=any(_is_in(path, own) for own in self._own), path=path)
+            self._check(reference, is_own=self._is_own(path), path=path)
             try:
                 text = pfx_files.as_credential(path.read_bytes())
                 return text.replace("\r\n", "\n").replace("\r", "\n").rstrip("\n")
@@ -61,6 +64,13 @@ class NodeSecrets:
                 )
                 raise InvalidConfig(f"cannot read the credential {reference}: {message}") from None
         raise InvalidConfig(f"the credential {reference} does not exist on this node")
+
+    def _is_own(self, path: Path) -> bool:
+        try:
+            self._files.checked(path)
+        except PermissionError:
+            return True
+        return any(path.is_relative_to(own.resolve()) for own in self._own)
 
     def _check(self, reference: str, *, is_own: bool, path: Path | None = None) -> None:
         if is_own:
@@ -81,13 +91,3 @@ def _is_allowed(allowed: Iterable[str], reference: str, path: Path | None) -> bo
         return any(prefix.startswith("env:") and reference.startswith(prefix) for prefix in allowed)
     folders = (prefix.removeprefix("file:") for prefix in allowed if prefix.startswith("file:"))
     return any(path.is_relative_to(Path(folder).resolve()) for folder in folders)
-
-
-def _is_in(path: Path, own: Path) -> bool:
-    """Return True if `path` is inside `own`, or is another name for the same file."""
-    if path.is_relative_to(own.resolve()):
-        return True
-    try:
-        return path.samefile(own)
-    except OSError:
-        return False

@@ -55,7 +55,7 @@ def a_config(folder: Path, *allowed: str, master_key: str | None = None) -> Node
         admin_token_file=str(folder / "admin"),
         master_key=master_key or f"file:{folder / 'master.key'}",
         credentials_from=allowed,
-        backup=BackupSettings(to="/backups", key="env:BACKUP"),
+        backup=BackupSettings(to=str(folder / "backups"), key="env:BACKUP", credential="env:S3"),
     )
 
 
@@ -74,12 +74,29 @@ def test_files_of_the_node_are_refused_under_every_name(tmp_path: Path, name: st
             secrets.value(f"file:{tmp_path / each}")
 
 
+@pytest.mark.parametrize("name", ["backups/1.backup", "data/fenced-1/storage.key"])
+def test_backups_and_fenced_folders_are_refused_although_allowed(tmp_path: Path, name: str) -> None:
+    secrets = a_node(tmp_path, f"file:{tmp_path}")
+    (tmp_path / name).parent.mkdir()
+    (tmp_path / name).write_text("own")
+    (tmp_path / "link").symlink_to(tmp_path / name)
+    for each in (name, "link"):
+        with pytest.raises(InvalidConfig, match="belongs to the node itself"):
+            secrets.value(f"file:{tmp_path / each}")
+
+
 def test_variables_of_the_node_are_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     for name in ("SEAL", "BACKUP", "MOLECULE_LOCAL_SECRET", "CRM"):
         monkeypatch.setenv(name, "word")
     secrets = a_node(tmp_path, master_key="env:SEAL")
     assert secrets.value("env:CRM") == "word"
-    own = ("env:SEAL", "env:BACKUP", "env:MOLECULE_LOCAL_SECRET", "file:/proc/self/environ")
+    own = (
+        "env:SEAL",
+        "env:BACKUP",
+        "env:S3",
+        "env:MOLECULE_LOCAL_SECRET",
+        "file:/proc/self/environ",
+    )
     for reference in own:
         with pytest.raises(InvalidConfig, match="belongs to the node itself"):
             secrets.value(reference)
