@@ -1,4 +1,4 @@
-"""Rename the connection fields in environment settings that releases up to 0.8.0 stored.
+"""Update the connection fields and routes in environment settings that releases up to 0.8.0 stored.
 
 An override does not name its connector, so an ambiguous field is recognized by its value too.
 """
@@ -13,7 +13,7 @@ _KEY_ENCODINGS: Final = ("text", "hex", "base64")
 
 
 def migrate(settings: bytes) -> bytes:
-    """Return the settings with today's names. Without a former name, the bytes stay the same."""
+    """Return the settings in today's form. If they already have it, the bytes stay the same."""
     if not any(name.encode() in settings for name in _FORMER_NAMES):
         return settings
     stored = lossless_json.loads_stored(settings)
@@ -21,12 +21,22 @@ def migrate(settings: bytes) -> bytes:
     for section in (stored, *stored.get("sites", {}).values()):
         for overrides in section.get("connections", {}).values():
             _rename_overrides(overrides)
+    for route in stored.get("routes", {}).values():
+        _quote_errors_only_on_request(route["written"], route.get("route", {}))
     for files in (stored.get("route_files", {}), stored.get("connection_files", {})):
         for path, text in files.items():
             if process_files.may_be_old(path, text):
                 files[path] = process_files.migrate(path, {path: text}).text
     after = stored_settings.encode(stored)
     return settings if after == before else after
+
+
+def _quote_errors_only_on_request(written: dict[str, Any], parsed: dict[str, Any]) -> None:
+    """0.8.0 stored its default, `true`, and stored no choice for a route without `failures`."""
+    if written.get("error_messages") is True:
+        parsed["error_messages"] = True
+    elif "error_messages" not in written and "error_messages" in parsed:
+        parsed["error_messages"] = False
 
 
 def _rename_overrides(overrides: dict[str, Any]) -> None:

@@ -8,13 +8,12 @@ so a page waits for as long as delivery fails.
 
 import hashlib
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.records.notification import PendingNotification
 from molecule.cluster.views import display_text
-from molecule.model.alerting.alert_catalog import FALL_BACK_TO_CLUSTER_ROUTES
 from molecule.model.alerting.notification_routes import Route
 from molecule.model.alerting.notifications import Notification
 from molecule.model.naming import approval_ids
@@ -199,9 +198,7 @@ class _RouteMatcher:
     def routes_for(self, stored: PendingNotification, *, now_ms: int, known: bool) -> list[Route]:
         """Return the routes that match `stored`, delivered it before, or are due by escalation."""
         notice = stored.notice
-        falls_back = notice.kind == "alert" and notice.name in FALL_BACK_TO_CLUSTER_ROUTES
         cache_key = (
-            falls_back,
             stored.route,
             notice.environment,
             notice.severity,
@@ -209,10 +206,7 @@ class _RouteMatcher:
         )
         matching = self._cache.get(cache_key)
         if matching is None:
-            matching = self._matching(stored)
-            if falls_back and not matching:
-                matching = self._matching(replace(stored, notice=replace(notice, environment="")))
-            self._cache[cache_key] = matching
+            matching = self._cache[cache_key] = self._matching(stored)
         if notice.kind == "alert" and notice.name in _BLOCKING_ALERTS:
             matching = [
                 *matching,

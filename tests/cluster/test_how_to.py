@@ -202,7 +202,7 @@ def follow_to_the_notification(reader):
     def reports():
         writes = reader.service.writes
         messages = [str(body) for _, path, body in writes if path == SECRETS["slack-webhook"]]
-        return sum("check-order" in text and "the total is positive" in text for text in messages)
+        return sum("check-order failed at step check" in text for text in messages)
 
     eventually(reports, 1)
     reader.checks += 1

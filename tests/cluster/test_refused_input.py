@@ -59,7 +59,7 @@ async def notices(cluster: Cluster) -> AsyncIterator[list[dict[str, Any]]]:
         environment = {
             "environment": ENVIRONMENT,
             "connections": {"erp": address, "shop-key": {"credential": "shop-key"}},
-            "routes": {"team": route | {"failures": True}},
+            "routes": {"team": route | {"failures": True, "error_messages": True}},
         }
         files: dict[str, Any] = {
             "connections/erp": {"connection": "erp", "connector": "http"},

@@ -129,7 +129,8 @@ test("a new user pulls an API's changes, and is told when that fails", async ({
 
   await expect
     .poll(() => shop.messages[1], { timeout: 60_000 })
-    .toMatch(/pull failed.*This version was retired/s);
+    .toMatch(/pull failed.*http_410/s);
+  expect(shop.messages[1]).not.toContain("This version was retired");
   const link = new URL(/Execution: (\S+)/.exec(shop.messages[1]!)![1]!);
   expect(link.origin).toBe(cluster.url);
   await page.goto(link.pathname);

@@ -42,13 +42,14 @@ FIELDS: Final[Mapping[str, Field]] = {
         "letters, and when a trigger refuses input or stops."
     ),
     "error_messages": Field.boolean(
-        "Whether a failure's notification quotes the error message, which may contain data.",
-        default=True,
+        "Whether notifications quote error messages, which can contain a record's values."
     ),
     "processes": Field.texts(
         "Limits process alerts and failures to those of the listed processes.", required=False
     ),
-    "cluster": Field.boolean("Whether the route also receives cluster-wide alerts.", default=True),
+    "cluster": Field.boolean(
+        "Whether the route also receives alerts about the cluster itself.", default=True
+    ),
     "group": Field.duration(
         "Notifications that arrive within this time are grouped into one message.", default="10s"
     ),
@@ -117,7 +118,9 @@ def read_routes(
         stored = asdict(route)
         del stored["environment"], stored["name"]
         if not route.failures:  # Unused keys would change the digest of the stored settings.
-            del stored["failures"], stored["error_messages"]
+            del stored["failures"]
+            if not route.error_messages:
+                del stored["error_messages"]
         stored["quiet"] = list(route.quiet) if route.quiet else None
         routes[name] = {"written": node.plain(), "route": stored}
     return routes

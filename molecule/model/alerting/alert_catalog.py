@@ -874,15 +874,6 @@ _TICKETS: Final = (
 ALERTS: Final[Mapping[str, Alert]] = {one.name: one for one in (*_PAGES, *_TICKETS)}
 """All alerts by name."""
 
-FALL_BACK_TO_CLUSTER_ROUTES: Final = frozenset(
-    {
-        *("ApprovalWaiting", "DeadLettersGrowing", "DeadlineBreached", "InDoubtOldest"),
-        *("PendingOldest", "ProcessNeverRan", "Quarantined", "ReplicationSlotBehind"),
-        *("SourceGap", "TriggerUnplaced"),
-    }
-)
-"""Alerts that are routed as cluster-wide ones if no route of their environment matches."""
-
 
 def render_text(template: str, labels: Mapping[str, str]) -> str:
     """Fill in an alert's text template with its labels; a missing label becomes `?`."""

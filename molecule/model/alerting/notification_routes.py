@@ -71,13 +71,18 @@ class Route:
     heartbeat_ms: int = 0
     failures: bool = False
     """Whether the route is notified when an execution fails."""
-    error_messages: bool = True
-    """Whether a failure's notification may quote the error message."""
+    error_messages: bool = False
+    """Whether notifications may quote error messages, which can contain a record's values."""
 
     @property
     def key(self) -> str:
         """The cluster-wide name of the route: `ENVIRONMENT/NAME`."""
         return f"{self.environment}/{self.name}"
+
+    @property
+    def cluster_alerts(self) -> tuple[str, ...]:
+        """The severities at which the route receives alerts that belong to no environment."""
+        return self.alerts if self.cluster and not self.processes else ()
 
 
 def routes_from_settings(environment: str, routes: Mapping[str, Any]) -> Iterator[Route]:

@@ -1,11 +1,12 @@
 """Word the notification of a failure or an approval for one route.
 
-Invariant: a route that a hub has deployed gets an error message, or the contents of an approval,
-only if the site shares that kind of data.
+Invariant: a route gets what the API shows to a caller without `payload.read`, unless it sets
+`error_messages`. A route that a hub has deployed gets an error message, or the contents of an
+approval, only if the site shares that kind of data.
 """
 
 from dataclasses import dataclass, replace
-from typing import Final
+from typing import Final, TypedDict
 from urllib.parse import quote, urlencode
 
 from molecule.cluster.state.cluster_state import ClusterState
@@ -14,8 +15,10 @@ from molecule.model.alerting.notification_routes import Route
 from molecule.model.alerting.notifications import Notification
 from molecule.model.hybrid.current_policy import CurrentPolicy
 from molecule.model.hybrid.link_call_types import HUB
+from molecule.model.responses.sensitivity import ErrorCode, ErrorColumn, ErrorText, Metadata
 from molecule.model.settings.hybrid_settings import Shared
 from molecule.node.access import site_attachment_records
+from molecule.node.access.payloads.redaction import REDACTED, Redaction
 from molecule.node.access.site_attachment_records import HUB_URL, MANAGED, is_managed
 from molecule.node.notifications import approval_messages
 from molecule.node.notifications.approval_messages import ApprovalStatus
@@ -27,6 +30,25 @@ _OUTCOMES: Final = {
     "QUARANTINED": "was quarantined",
     "COMPENSATION_FAILED": "could not undo its work",
 }
+
+
+class _Facts(TypedDict, total=False):
+    """The labels and the error of a failure or a refusal. The redaction drops any other label."""
+
+    process: Metadata[str]
+    execution: Metadata[str]
+    state: Metadata[str]
+    step: Metadata[str]
+    dead_letters: Metadata[str]
+    kept: Metadata[str]
+    times: Metadata[str]
+    error_code: ErrorCode[str]
+    error: ErrorText[str]
+    new_name: ErrorColumn[str]
+    """The likely new name of a source's field. It is a value if a file has lost its header."""
+
+
+_REDACTION: Final = Redaction(may_read=lambda _resource: False)
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,9 +66,9 @@ class FailureMessages:
                 notice, runbook=base_url + notice.runbook.removeprefix(self.public_url)
             )
         if notice.kind == "alert" and "new_name" in notice.labels:
-            if route.error_messages and not self._is_withheld(state, route):
+            if self._facts(state, route, notice)["new_name"] != REDACTED:
                 return notice
-            shared = {**notice.labels, "new_name": "withheld"}  # It comes from the source's data.
+            shared = {**notice.labels, "new_name": "withheld"}
             summary = render_text(ALERTS[notice.name].summary, shared)
             return replace(notice, title=summary, labels=shared)
         if notice.kind == "alert" and notice.name == "BreakerOpen" and "error" in notice.labels:
@@ -55,25 +77,24 @@ class FailureMessages:
             cause = self._cause(state, route, replace(notice, text=own.pop("error")))
             del own["error_code"]
             return replace(notice, text=f"Last error: {cause}\n{notice.text}", labels=own)
+        if notice.kind not in ("failure", "refusal"):
+            return notice
+        text, labels = self._cause(state, route, notice), self._facts(state, route, notice)
+        del labels["error"]
         if notice.kind == "refusal":
             title, page = _describe_refusal(notice)
-            cause = self._cause(state, route, notice)
-            return replace(notice, title=title, text=cause, runbook=base_url + page)
-        if notice.kind != "failure":
-            return notice
-        labels = notice.labels
+            return replace(notice, title=title, text=text, labels=labels, runbook=base_url + page)
         title = f"{labels['process']} {_OUTCOMES[labels['state']]}"
         if "step" in labels:
             title += f" at step {labels['step']}"
         if labels["times"] != "1":
             title += f" (the latest of {labels['times']} executions)"
         link = f"{base_url}/executions/{quote(labels['execution'], safe='')}"
-        text = self._cause(state, route, notice)
         if labels["state"] == "COMPLETED":
             text = f"Dead letters: {labels['dead_letters']}" + (
                 f"\nThe first: {text}" if text else ""
             )
-        return replace(notice, title=title, text=text, runbook=link)
+        return replace(notice, title=title, text=text, labels=labels, runbook=link)
 
     def word_approval(
         self, state: ClusterState, route: Route, notice: Notification, status: ApprovalStatus | None
@@ -103,13 +124,21 @@ class FailureMessages:
         hidden = state.environments.get(route.environment)
         return is_from_hub or bool(hidden and site_attachment_records.is_from_hub(hidden.actor))
 
+    def _facts(self, state: ClusterState, route: Route, notice: Notification) -> dict[str, str]:
+        """Return the labels, and the text as `error`, in the form that the route may see."""
+        facts = {**notice.labels, "error": notice.text}
+        if route.error_messages and not self._is_withheld(state, route):
+            return facts
+        return _REDACTION.record(_Facts, facts)
+
     def _cause(self, state: ClusterState, route: Route, notice: Notification) -> str:
-        code = notice.labels.get("error_code", "")
-        if not notice.text or not route.error_messages:
-            return code
-        if self._is_withheld(state, route):
+        facts = self._facts(state, route, notice)
+        code = facts.get("error_code", "")
+        if facts["error"] != REDACTED:
+            return facts["error"] or code
+        if route.error_messages:
             return f"{code} (the site's setting `site.share` withholds error messages)".strip()
-        return notice.text
+        return code
 
 
 def _describe_refusal(notice: Notification) -> tuple[str, str]:

@@ -1,10 +1,12 @@
 """Stored environment settings open although they have former names of connection fields."""
 
 import orjson
+import pytest
 
 from molecule.definition.package import build, open_package
 from molecule.definition.resources import environment_codec
 from molecule.migrations.environment_settings import migrate
+from molecule.model.alerting.notification_routes import routes_from_settings
 from tests.components.builders import REGISTRY
 
 HMAC = {"type": "hmac", "signature": "x-s"}
@@ -46,6 +48,38 @@ def test_stored_connection_files_are_renamed():
     new = {"connections/h.yaml": text.format("concurrency", "treat_503_as_definite")}
     migrated = migrate(stored(route_files=old, connection_files=old))
     assert migrated == stored(route_files=new, connection_files=new)
+
+
+@pytest.mark.parametrize(
+    ("written", "parsed", "is_quoted"),
+    [
+        ({"failures": True}, {"error_messages": True}, False),
+        ({"failures": True, "error_messages": True}, {"error_messages": True}, True),
+        ({"failures": True, "error_messages": False}, {"error_messages": False}, False),
+        ({"error_messages": True}, {}, True),
+        ({}, {}, False),
+    ],
+)
+def test_a_stored_route_quotes_errors_only_if_its_file_asked_for_them(written, parsed, is_quoted):
+    common = {"by": "webhook", "connection": "h"}
+    files = {
+        "processes/p.yaml": b"{molecule: 2, process: p, steps: [{id: a, type: log, message: a}]}",
+        "connections/h.yaml": b"{connection: h, connector: http}",
+        "environments/dev.yaml": orjson.dumps(
+            {
+                "environment": "dev",
+                "connections": {"h": {"base_url": "https://a.example"}},
+                "routes": {"team": common | written},
+            }
+        ),
+    }
+    today = build(files, "dev", REGISTRY).environment_settings
+    old = orjson.loads(today)
+    old["routes"]["team"]["route"].pop("error_messages", None)
+    old["routes"]["team"]["route"] |= parsed
+    migrated = orjson.loads(migrate(orjson.dumps(old)))
+    (route,) = routes_from_settings("dev", migrated["routes"])
+    assert (route.error_messages, migrated) == (is_quoted, orjson.loads(today))
 
 
 def test_other_uses_of_the_same_words_keep_their_bytes():

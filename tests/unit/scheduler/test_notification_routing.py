@@ -5,6 +5,7 @@ from typing import Any
 import pytest
 
 from molecule.cluster.state.records.notification import PendingNotification, RouteDelivery
+from molecule.model.alerting.alert_catalog import ALERTS
 from molecule.model.alerting.notification_routes import QuietHours, Route
 from molecule.model.alerting.notifications import Notification
 from molecule.scheduler import notification_routing
@@ -54,11 +55,11 @@ def sent(planned: DeliveryPlan) -> list[tuple[str, list[str]]]:
     return [(one.route.name, [each.id for each in one.notices]) for one in planned.messages]
 
 
-def test_a_process_alert_without_a_route_in_its_environment_reaches_the_cluster_routes() -> None:
+def test_an_alert_never_reaches_the_routes_of_another_environment() -> None:
     doubt = kept("a", name="InDoubtOldest", environment="test")
     failure = kept("b", name="ExecutionFailed", environment="test")
-    assert sent(plan(doubt, failure)) == [("ops", ["a"])]
-    assert sent(plan(doubt, routes=[a_route(cluster=False)])) == []
+    foreign = plan(*(kept(name, name=name, environment="test") for name in ALERTS))
+    assert (sent(foreign), len(foreign.unrouted)) == ([], len(ALERTS))
     routes = [a_route(), a_route("testers", environment="test")]
     assert sent(plan(doubt, failure, routes=routes)) == [("testers", ["a", "b"])]
 

@@ -36,7 +36,7 @@ export function FailureDialog({ environment, process, onClose }: Scope & { onClo
   const routes = query.data?.items.filter((route) => covers(route, process)) ?? [];
   const [destination, setDestination] = useState(EMPTY_DESTINATION);
   const [isForAll, setForAll] = useState(false);
-  const [quotesErrors, setQuotesErrors] = useState(true);
+  const [quotesErrors, setQuotesErrors] = useState(false);
   const name = routeName(isForAll ? undefined : process);
   const existing = routes.find(({ route }) => route === name);
   const isOwn = ({ route, connection, alerts }: Route) =>
@@ -50,7 +50,7 @@ export function FailureDialog({ environment, process, onClose }: Scope & { onClo
     const settings = {
       failures: true,
       ...(!isForAll && { processes: [process] }),
-      ...(!quotesErrors && { error_messages: false }),
+      ...(quotesErrors && { error_messages: true }),
       rate: RATE,
     };
     if (await saveRoute({ environment, name, destination, settings, isNew: !existing })) {
@@ -81,8 +81,8 @@ export function FailureDialog({ environment, process, onClose }: Scope & { onClo
         }}
       >
         <p className="muted">
-          When {process} fails in {environment}, you get the cause and a link. Failures in quick
-          succession arrive as one message, with their number.
+          When {process} fails in {environment}, you get the step, the error code and a link.
+          Failures in quick succession arrive as one message, with their number.
         </p>
         {routes
           .filter(({ failures }) => failures)

@@ -27,6 +27,7 @@ from molecule.model.runtime.disk_usage import DiskPressure
 from molecule.node.certificates.expiry import ExpiryByNode, FetchExpiries
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.documents.replica_locator import ReplicaLocator
+from molecule.node.notifications.routes import NotificationRoutes
 from molecule.node.operation_handlers import ActionCall, View, handles_action
 from molecule.node.queries.deployed import held_versions
 from molecule.node.queries.deployed.source_files import SourceQueries, short_version
@@ -176,6 +177,7 @@ class UpgradeActions:
                 for name in self._environments()
                 for check in await self._check_environment(call.actor, name)
             ],
+            *await self._check_alert_routes(),
             self._check_backup(),
         ]
         return {
@@ -315,6 +317,21 @@ class UpgradeActions:
             f"{message} and has been verified",
             advice,
         )
+
+    async def _check_alert_routes(self) -> list[Check]:
+        """Name the environments whose alerts reach no route, if the cluster uses alert routes."""
+        stored = NotificationRoutes(state=self._state, settings=self._sources.settings)
+        covered = {route.environment for route in await stored.all(unread=[]) if route.alerts}
+        local = filter(self._state().runs_here, self._environments())
+        uncovered = [name for name in local if name not in covered]
+        if not covered or not uncovered:
+            return []
+        message = (
+            f"no route of {', '.join(uncovered)} has `alerts`, and the routes of other "
+            "environments do not receive those alerts"
+        )
+        advice = "add a route with `alerts` to each environment that an operator watches"
+        return [Check("alert routes", None, message, advice)]
 
     def _environments(self) -> list[str]:
         state = self._state()

@@ -67,6 +67,7 @@ from molecule.node.actions.deployments.merging import bases, edits, process_test
 from molecule.node.actions.deployments.merging.deployment_merge import DeploymentMerge
 from molecule.node.clocks.time_slices import in_slices, pause_after
 from molecule.node.documents.payload_store import PayloadStore
+from molecule.node.notifications import alert_subscriptions
 from molecule.node.operation_handlers import ActionCall, View, handles_action
 from molecule.node.queries.deployed import setting_origin, version_origin
 from molecule.node.queries.deployed.deployed_files import DeployedFiles
@@ -236,6 +237,9 @@ class Deployer:
         pruned = await self.pruned(actor, environment, reply) if prune else []
         tolerated = await self.tolerated(environment, reply, pruned)
         at_sites = await self._check_sites(environment, reply, prune=prune)
+        await alert_subscriptions.require(
+            actor, environment, self._sources.settings, reply.environment_settings
+        )
         if not apply_checks.may_change_everything(actor, environment):
             settings = await self._sources.settings(environment)
             changes = apply_checks.ApplyChanges(self._state(), environment, settings, reply)

@@ -13,7 +13,7 @@ from molecule.model.alerting.notifications import Notification
 from molecule.model.errors import NoLeader, OutcomeUnknown
 from molecule.model.settings.hybrid_settings import SiteSettings
 from molecule.node.notifications.failure_messages import FailureMessages
-from molecule.node.notifications.notifier import Notifier
+from molecule.node.notifications.notifier import FirstDeadLetter, Notifier
 from molecule.node.notifications.routes import NotificationRoutes
 from molecule.node.replication.proposer import GroupResult
 from molecule.telemetry.metrics.notification_metrics import NotificationMetrics
@@ -52,6 +52,7 @@ class Site:
         self.has_majority = True
         self.last_errors: dict[str, tuple[str, str]] = {}
         self.approvals: Any = None
+        self.first_dead_letter: FirstDeadLetter | None = None
         self.sent: list[w.TestConnection] = []
         self.route = {**ROUTE, **route}
         self.notifier = self.leader()
@@ -71,6 +72,7 @@ class Site:
             now_s=lambda: self.now_s,
             last_error=self._last_error,
             approvals=self.approvals,
+            first_dead_letter=self.first_dead_letter,
         )
 
     async def _last_error(self, connection: str) -> tuple[str, str] | None:

@@ -18,7 +18,7 @@ ERROR = {"error_code": "http_410", "error": "GET /patients/ada -> 410", "step": 
 
 @pytest.fixture
 def site():
-    site = Site(alerts=[], failures=True, processes=["pull"])
+    site = Site(alerts=[], failures=True, error_messages=True, processes=["pull"])
     put = wire.PutEnvironment(environment=ENVIRONMENT, digest="2", failure_routes={"ops": "pull"})
     site.replica.say(put_environment=put)
     site.replica.deploy("pull", gates=[wire.GatePolicy(connection="shop")])
@@ -88,6 +88,37 @@ def set_aside(replica, through):
     )
     for _ in range(2):  # A command may be repeated.
         replica.say(record_group=record)
+
+
+async def test_by_default_a_route_gets_the_step_the_code_and_a_link_but_no_value(site):
+    async def first_dead_letter(_execution):
+        return "data", "ada is not a number"
+
+    del site.route["error_messages"]
+    site.first_dead_letter = first_dead_letter
+    site.notifier = site.leader()
+    finish(site, "e1")
+    letter = wire.DeadLetter(document="0", payload=wire.Payload(inline=b"[]"), **ERROR)
+    site.replica.end("e2", site.replica.start("e2", process="pull"), dead_letters=[letter])
+    refuse(site)
+    site.last_errors[f"{ENVIRONMENT}/shop"] = ("http_503", "ada -> 503")
+    for name, labels in (
+        ("BreakerOpen", {"connection": "shop"}),
+        ("SourceFieldMissing", {"process": "pull", "field": "name", "new_name": "ada"}),
+    ):
+        alert = make_notification(name, name=name, environment=ENVIRONMENT, labels=labels)
+        await site.notifier.notify(alert)
+    site.route["alerts"] = ["page"]
+    notices = await delivered(site)
+    assert [(one.title, one.text) for one in notices] == [
+        ("pull failed at step read", "http_410"),
+        ("pull left dead letters", "Dead letters: 1\nThe first: data"),
+        ("pull did not accept its input", "data"),
+        ("No leader", "Last error: http_503\n"),
+        ("The source of pull no longer sends name. Likely new name: withheld.", ""),
+    ]
+    assert notices[0].runbook == "https://molecule.example.com/executions/e1"
+    assert "ada" not in repr(notices)
 
 
 async def test_a_triggers_dead_letters_are_reported_once_with_the_cause(site):

@@ -16,6 +16,7 @@ from molecule.node.documents.replica_locator import ReplicaLocator, ReplicaRepor
 from molecule.rpc.document_service import MissingDocuments
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
+from tests.adapters.node.deployment_site import DEV, Site
 from tests.adapters.node.gateway_fixture import GatewayFixture
 
 DAY_MS = 86_400_000
@@ -85,6 +86,18 @@ async def test_a_sound_cluster_may_be_upgraded(gateway: GatewayFixture) -> None:
     assert found.pop("backup") is None
     assert found.pop("voters") is None, "one voter alone: a pause"
     assert set(found) >= {"finalized", "versions", "log", "documents", "disk"}
+
+
+async def test_an_environment_whose_alerts_reach_no_route_is_named(gateway: GatewayFixture) -> None:
+    await register(gateway, "n1", NEW)
+    assert "alert routes" not in await checks(gateway)
+    route = "routes: {team: {by: webhook, connection: desk, alerts: [page]}}"
+    await Site(gateway.node).apply(settings=DEV + route)
+    gateway.node.replies = [NO_REFUSALS] * 3
+    result = await gateway.act("upgrade_preflight", "")
+    (check,) = (each for each in result["checks"] if each["check"] == "alert routes")
+    assert check["ok"] is None
+    assert check["told"].startswith("no route of test has `alerts`")
 
 
 async def test_the_upgrade_check_lists_every_obstacle(gateway: GatewayFixture) -> None:
