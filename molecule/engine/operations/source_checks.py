@@ -10,7 +10,7 @@ Invariant: no row is set aside while a request for it may have had an effect at 
 
 import hashlib
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator
 from dataclasses import replace
 from functools import partial
 from typing import Final
@@ -53,7 +53,7 @@ def keep_rows(run: Run, sequence: Sequence) -> None:
             del run.source_rows[check.steps[0].path]
 
 
-def keep_watched_rows(run: Run, inputs: Sequence[Document]) -> None:
+def keep_watched_rows(run: Run, inputs: Collection[Document]) -> None:
     """Keep the input of a new execution, if its watch has read it."""
     facts, definition = run.facts, run.process.definition
     if row_checks.WATCH not in definition.row_checks or not facts.checks_rows or facts.begins_at:

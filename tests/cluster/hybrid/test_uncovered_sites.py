@@ -118,7 +118,9 @@ async def test_a_caller_learns_no_site_and_no_environment_beyond_its_rights(hub)
         ("erase --track patient=p-1 --yes", "erase --environment remote --track NAME=VALUE --site"),
     ],
 )
-async def test_a_change_fails_and_each_command_says_what_to_run_at_the_sites(hub, capsys, command, advice):
+async def test_a_change_fails_and_each_command_says_what_to_run_at_the_sites(
+    hub, capsys, command, advice
+):
     code = await asyncio.to_thread(main, [*command.split(), "--context", str(hub.context_file)])
 
     printed = capsys.readouterr()
