@@ -28,6 +28,7 @@ _FUNCTIONS: Final = {
     "encodeUrl(text)": "Percent-encodes a URL.",
     "encodeUrlComponent(text)": "Percent-encodes one part of a URL.",
     "error(message)": "Fails the document with the message.",
+    "escape_html(text)": "Escapes text for HTML or XML that the expression builds.",
     "exists(value)": "Whether the value is neither null nor missing.",
     "filter(list, function)": "The items for which the function returns true.",
     "floor(number)": "Rounds down to an integer.",

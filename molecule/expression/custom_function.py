@@ -17,7 +17,7 @@ from molecule.expression.evaluator.values import BOOLEAN, EMPTY, KINDS, TEXT, Pr
 from molecule.expression.nothing import NOTHING
 
 REPLACEABLE_FUNCTIONS: Final = (
-    *("format_decimal", "parse_decimal", "running_total", "zip"),
+    *("format_decimal", "parse_decimal", "running_total", "zip", "escape_html"),
     *("add_days", "add_months", "days_between", "format_date", "parse_date"),
 )
 """The built-in functions that yield to a repository's own function of the same name."""

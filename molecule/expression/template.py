@@ -2,13 +2,14 @@
 
 Write `$${` for a literal `${`. A string that consists of a single `${...}` keeps the type of its
 value. Otherwise each value must be a string, number or boolean. An expression without a result is a
-data error, never an empty string.
+data error, never an empty string. `places` escapes the values, except those in `${$raw(...)}`.
 """
 
+import re
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from decimal import Decimal
-from typing import Any
+from typing import Any, Final
 
 from molecule.expression.engine import Engine
 from molecule.expression.errors import ExpressionError
@@ -25,6 +26,13 @@ from molecule.model.types.exact_number import ExactNumber
 from molecule.model.types.typed_values import list_of, object_of, tagged
 
 Escape = Callable[[str], str]
+_RAW: Final = re.compile(r"\s*\$raw\s*\((.*)\)\s*", re.DOTALL)
+
+
+class RawExpression(Expression):
+    """The expression inside `${$raw(...)}`, whose value is inserted without escaping."""
+
+    __slots__ = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,7 +51,9 @@ class StringTemplate:
     def text(self, document: Document, names: Names, escape: Escape = str) -> str:
         """Return the interpolated string. `escape` applies to values, never to literal parts."""
         return "".join(
-            part if isinstance(part, str) else escape(self._interpolate(part, document, names))
+            part
+            if isinstance(part, str)
+            else escape(self._string(part, part.value(document, names)))
             for part in self.parts
         )
 
@@ -59,13 +69,14 @@ class StringTemplate:
             )
         return value
 
-    def _interpolate(self, part: Expression, document: Document, names: Names) -> str:
-        value = self._evaluate(part, document, names)
-        if isinstance(value, str | int | float):
+    def _string(self, part: Expression, value: Any, *, may_be_empty: bool = True) -> str:
+        if isinstance(self.required(part, value), str | int | float):
             return format_scalar(value)
         fix = "select one value inside the braces, or convert it with $serialize"
-        if value is None:
+        if value is None and may_be_empty:
             fix = f'give it a default, as in ${{{part.source} ?? ""}}'
+        elif value is None:
+            fix = "correct the record, or skip it with `when`"
         raise data_error(
             f"{self.field}: ${{{part.source}}} must return a string, number or boolean, "
             f"but returned {format_value(value)}; {fix}",
@@ -255,7 +266,7 @@ def _parse_expression(
         if end < 0:
             break
         try:
-            return compile_one(text[begin:end], engine, field=field), end + 1
+            return _compile_placeholder(text[begin:end], engine, field), end + 1
         except ExpressionError as error:
             first_error = first_error or error
     if first_error is None:
@@ -272,6 +283,17 @@ def _parse_expression(
         limit=first_error.limit,
         hint=first_error.hint,
     )
+
+
+def _compile_placeholder(source: str, engine: Engine, field: str) -> Expression:
+    # A repository may have a function of its own with this name.
+    if "raw" in engine.functions or not (raw := _RAW.fullmatch(source)):
+        return compile_one(source, engine, field=field)
+    try:
+        return RawExpression(engine.compile(raw[1]), field, engine=engine)
+    except ExpressionError as error:
+        error.position = raw.start(1) + (error.position or 0)
+        raise
 
 
 def _merge_literals(parts: Iterator[str | Expression]) -> Iterator[str | Expression]:

@@ -48,7 +48,7 @@ _SPELLING: Final = ("&", "$string", "$serialize")
 def may_have_any(package: bytes) -> bool:
     """Return False if a package certainly has no such key, without parsing it."""
     operations = "|".join((_CONDITION, *map(re.escape, _SPELLING))).encode()
-    operations += rb"|data\.hash|excel"
+    operations += rb"|data\.hash|excel|media_type|\$sha256"
     has_header = _HEADER.encode() in package.lower()
     if re.search(_RETURNS.encode(), package, re.IGNORECASE):
         return True
@@ -129,12 +129,32 @@ def xml_hashes(process: YamlNode) -> Iterator[str]:
         if text(step, "type") != "data.hash" or text(step, "xml_declaration") == "correct":
             continue
         reads_body = "from" not in step.items and re.search(r"'http\.|'format': 'text'", source)
-        readers = (
-            one for at, one in enumerate(steps) if id(step) in map(id, _upstream(one, steps[:at]))
-        )
-        later = str([one.plain() for one in readers]).encode()
+        later = _readers_source(step, steps).encode()
         if (reads_body or "xml" in source.lower()) and _MAY_HAVE_KEY.search(later):
             yield f"step {text(step, 'id')}"
+
+
+def escaped_texts(process: YamlNode) -> Iterator[str]:
+    """Yield each step whose text is now escaped, and may be a part of a key."""
+    steps = list(steps_in(process))
+    for step in steps:
+        type_ = text(step, "type")
+        is_markup = type_ == "message" and re.search("xml|html|json", text(step, "media_type"))
+        is_template = bool(is_markup) and "${" in text(step, "value")
+        if not (is_template or (type_ == "combine" and text(step, "format") == "csv")):
+            continue
+        later = _readers_source(step, steps)
+        is_read = is_template or re.search(r"data\.hash|\$sha256", later)
+        if is_read and _MAY_HAVE_KEY.search(later.encode()):
+            yield f"step {text(step, 'id')}"
+
+
+def _readers_source(step: YamlNode, steps: Sequence[YamlNode]) -> str:
+    """Return the settings of the steps that can get a step's output, as one string."""
+    readers = (
+        one for at, one in enumerate(steps) if id(step) in map(id, _upstream(one, steps[:at]))
+    )
+    return str([one.plain() for one in readers])
 
 
 def _upstream(part: YamlNode, earlier: Sequence[YamlNode]) -> list[YamlNode]:

@@ -50,6 +50,7 @@ _NEW_COLUMNS: Final = (
 _NEW_HASH: Final = (
     "now gives another hash for a string of XML that declares an encoding other than UTF-8"
 )
+_NEW_ESCAPES: Final = "now escapes its values, which may change a later key"
 _CHECK_KEYS: Final = (
     "so a record could be sent again. Check those records, add the line "
     f"`{key_conditions.CHECKED}` to the file, and apply it"
@@ -184,6 +185,9 @@ def _unkept_keys(files: Mapping[str, str]) -> Iterator[str]:
                 f"{one} of {path} {_NEW_COLUMNS}" for one in key_conditions.joined_columns(root)
             )
             yield from (f"{one} of {path} {_NEW_HASH}" for one in key_conditions.xml_hashes(root))
+            yield from (
+                f"{one} of {path} {_NEW_ESCAPES}" for one in key_conditions.escaped_texts(root)
+            )
             yield from (
                 f"{one} in {path} {_NEW_FIELDS}" for one in text_formulas.unguarded(text, files)
             )

@@ -11,6 +11,7 @@ from molecule.component.spec import Field
 from molecule.component.writes import Writes, named_by
 from molecule.connector_base.file.connector import FileInfo, check_name
 from molecule.connector_base.file.path_style import PathStyle
+from molecule.expression.places import FILE_PATH, within
 from molecule.model.document import Document
 from molecule.model.effect import Effect, WriteKind
 
@@ -34,7 +35,7 @@ class BaseDelete(CoreCapabilities):
     paths = PathStyle()
 
     def __init__(self, config: Config) -> None:
-        self._path = config.template("path")
+        self._path = within(config.template("path"), FILE_PATH)
         self._stamp = config.optional_template("stamp")
         self.writes = Writes(
             WriteKind.DELETE,

@@ -19,6 +19,7 @@ from molecule.component.spec import Field
 from molecule.component.writes import Writes, named_by
 from molecule.connector_base.file.connector import check_name
 from molecule.connector_base.file.path_style import PathStyle
+from molecule.expression.places import FILE_PATH, as_content, within
 from molecule.formats import writing
 from molecule.formats.layouts import read_layout
 from molecule.formats.records import CHARSETS, FORMATS
@@ -28,6 +29,11 @@ from molecule.model.effect import Effect, WriteKind
 from molecule.model.errors import InvalidConfig
 
 _HASH_LENGTH: Final = 16
+_MEDIA_TYPES: Final = {
+    **dict.fromkeys(("xml", "xhtml", "svg"), "application/xml"),
+    **dict.fromkeys(("json", "jsonl"), "application/json"),
+    **dict.fromkeys(("html", "htm"), "text/html"),
+}
 ACROSS_FAILOVER: Final = (
     "The file is written again and renamed into place, with the same result. Unless `if_exists` "
     "is `replace`, a write that may have happened is not repeated."
@@ -65,7 +71,7 @@ class BaseWrite(CoreCapabilities):
     """Whether a repeated write can tell its own file from one that existed before."""
 
     def __init__(self, config: Config) -> None:
-        self._path = config.template("path")
+        self._path = within(config.template("path"), FILE_PATH)
         self._content = config.optional_template("content")
         self._format = config.text("format")
         self._charset = config.text("charset")
@@ -97,8 +103,12 @@ class BaseWrite(CoreCapabilities):
         name = self.paths.normalize(self._path.text(document, context.names))
         check_name(name)
         takes_bytes = self._follows_value or self._format == "bytes"
+        template = self._content
+        if template is not None and (self._follows_value or self._format == "text"):
+            suffix = name.rpartition(".")[2].lower()
+            template = as_content(template, _MEDIA_TYPES.get(suffix, ""))
         value, types = content_with_types(
-            self._content, document, context.names, takes_bytes=takes_bytes
+            template, document, context.names, takes_bytes=takes_bytes
         )
         if value is None and self._format == "auto":
             value = b""

@@ -44,7 +44,7 @@ def api_request(
 
 def _segment(name: str, value: Any) -> str:
     """Encode a path segment. An empty one would address the collection instead of one record."""
-    if value == "" or not isinstance(value, str | int | float):
+    if not isinstance(value, str | int | float) or not str(value).strip():
         raise data_error(
             f"{name}: must be a non-empty string or a number, got {format_value(value)}", field=name
         )

@@ -12,6 +12,7 @@ from molecule.connector_base.http.header_checks import check_headers
 from molecule.connector_base.http.parameters import joined_values, query_pairs
 from molecule.expression.expression import Expression, data_error
 from molecule.expression.names import Names
+from molecule.expression.places import ENCODED_URL, HEADER, URL_PATH, within
 from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig
 
@@ -61,9 +62,9 @@ class RequestHead:
 
     def __init__(self, config: Config, *, encodes_path: bool = True) -> None:
         self._encodes_path = encodes_path
-        self._path = config.template("path")
+        self._path = within(config.template("path"), URL_PATH if encodes_path else ENCODED_URL)
         self._query = config.template("query")
-        self._headers = config.template("headers")
+        self._headers = within(config.template("headers"), HEADER)
         # Without expressions, the first valid result holds for every document.
         self._fixed_query: list[tuple[str, str]] | None = None
         self._fixed_headers: dict[str, str] | None = None
@@ -72,7 +73,7 @@ class RequestHead:
 
     def path(self, document: Document, names: Names) -> str:
         """Return the percent-encoded path, including the query string."""
-        path = self._path.text(document, names, _percent_encode if self._encodes_path else str)
+        path = self._path.text(document, names)
         is_base_url = not self._encodes_path and path[:1] in {"", "?"}
         path = sanitize_path(f"/{path}")[1:] if is_base_url else sanitize_path(path)
         if (query := self._fixed_query) is None:
@@ -119,10 +120,6 @@ def sanitize_path(path: str) -> str:
             f"path: must not contain `.` or `..` segments, got {path[:80]}", field="path"
         )
     return quote(path, safe="/?&=%:@!$'()*+,;~-._")
-
-
-def _percent_encode(text: str) -> str:
-    return quote(text, safe="")
 
 
 def check_data_headers(headers: Mapping[str, str]) -> None:

@@ -67,7 +67,7 @@ from molecule.connector_base.support import saved_cursors
 from molecule.connector_base.support.cursor_values import NUMBER
 from molecule.expression.expression import NOTHING, Expression, data_error, format_value
 from molecule.expression.names import Names
-from molecule.formats.http.body_encoding import BodyEncoder
+from molecule.formats.http.body_encoding import BodyEncoder, rendered_body
 from molecule.formats.schema_field import record_schema, schema_of
 from molecule.formats.schemas.json_schema import Schema
 from molecule.model.codec import lossless_json, payload
@@ -256,7 +256,8 @@ class BasePaginate(CoreCapabilities, NormalizesRequests):
             "now_ms": context.names.now_ms,
         }
         if self._method == "POST":
-            page["value"] = self._body.value(document, context.names) if self._body else {}
+            body, names = self._body, context.names
+            page["value"] = rendered_body(body, document, names, page["headers"]) if body else {}
         if self.cursor is not None:
             identity = payload.encode_value([page["path"], page["headers"], page.get("value")])
             page["load"] = {

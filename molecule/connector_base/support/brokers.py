@@ -17,6 +17,7 @@ from molecule.component.spec import Field
 from molecule.connector_base.support import tls
 from molecule.connector_base.support.body_writer import BodyWriter
 from molecule.expression.names import Names
+from molecule.expression.places import as_content
 from molecule.formats import writing
 from molecule.formats.binary.layout import BINARY_FORMATS
 from molecule.formats.records import CHARSETS, FORMATS, MEDIA_TYPES
@@ -154,6 +155,8 @@ class Content:
     def __init__(self, config: Config, *, may_use_registry: bool = False) -> None:
         self._content = config.optional_template("content")
         self._follows_value = config.is_omitted("format") and schema_of(config) is None
+        if self._content and (self._follows_value or config.text("format") == "text"):
+            self._content = as_content(self._content)
         self._charset = config.text("charset")
         self.writer = BodyWriter(
             config.text("format"),

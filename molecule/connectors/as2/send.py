@@ -12,6 +12,7 @@ from molecule.sdk.edi import (
     chosen_client,
     content_of,
 )
+from molecule.sdk.messaging import as_content
 
 _MEDIA_TYPE: Final = re.compile(r"[\w.+-]+/[\w.+-]+( *;[ -~]*)?", re.ASCII)
 _HEADER_LENGTH_MAX: Final = 255
@@ -80,9 +81,10 @@ class As2Send(sdk.Capabilities, standard=True):
     default_output = "keep"
 
     def __init__(self, config: Config) -> None:
-        self._content = config.optional_template("content")
         self._choice = ConnectionChoice(config)
         self._content_type = config.text("content_type")
+        content = config.optional_template("content")
+        self._content = content and as_content(content, self._content_type)
         self._headers = {name: config.optional_template(name) for name in ("filename", "subject")}
         if not _MEDIA_TYPE.fullmatch(self._content_type):
             raise sdk.InvalidConfig(

@@ -35,6 +35,7 @@ from molecule.connector_base.http.responses.error_responses import (
 from molecule.connectors.file.connector import File
 from molecule.connectors.file.partial_download import PartialFile
 from molecule.expression.expression import data_error
+from molecule.expression.places import ENCODED_URL, FILE_PATH, within
 from molecule.model.codec.payload import encode_value
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
@@ -130,10 +131,11 @@ class HttpDownload(CoreCapabilities, standard=True):
 
     def __init__(self, config: Config) -> None:
         self._head = RequestHead(config)
-        self._url = config.optional_template("url")
+        url = config.optional_template("url")
+        self._url = None if url is None else within(url, ENCODED_URL)
         if self._url and (config.template("path").shape != "/" or config.template("query").shape):
             raise InvalidConfig("url: cannot be combined with `path` or `query`")
-        self._to = config.template("to")
+        self._to = within(config.template("to"), FILE_PATH)
         self._sha256 = config.optional_template("sha256")
         self._bytes_max = config.integer("bytes_max")
         self._redirects = config.boolean("follow_redirects")

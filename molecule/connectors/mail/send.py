@@ -11,7 +11,7 @@ from molecule import sdk
 from molecule.connectors.mail import mime
 from molecule.connectors.mail.connector import Envelope, Mail
 from molecule.connectors.mail.mime import Attachment, OutgoingMail, check_addresses
-from molecule.sdk.messaging import with_bytes
+from molecule.sdk.messaging import ADDRESSES, as_content, with_bytes, within
 
 _RECIPIENTS_MAX: Final = 100
 """The number of recipients that RFC 5321 requires every server to accept."""
@@ -46,7 +46,7 @@ _ADDRESS_FIELDS: Final = ("to", "cc", "bcc", "reply_to")
             "text": sdk.Field.template("Plain text body.", required=False),
             "html": sdk.Field.template(
                 "HTML body, sent alone or as an alternative to `text`. Substituted "
-                "values are not escaped; see `data.encode`.",
+                "values are escaped, except in `${$raw(...)}`.",
                 required=False,
             ),
             "attachments": sdk.Field.template(
@@ -117,11 +117,14 @@ class MailSend(sdk.Capabilities, sdk.NormalizesRequests, standard=True):
     default_output = "keep"
 
     def __init__(self, config: sdk.Config) -> None:
-        self._sender = config.template("from")
-        self._address_templates = {name: config.template(name) for name in _ADDRESS_FIELDS}
+        self._sender = within(config.template("from"), ADDRESSES)
+        self._address_templates = {
+            name: within(config.template(name), ADDRESSES) for name in _ADDRESS_FIELDS
+        }
         self._subject = config.template("subject")
         self._text = config.optional_template("text")
-        self._html = config.optional_template("html")
+        html = config.optional_template("html")
+        self._html = html and as_content(html, "text/html")
         self._attachments = config.template("attachments")
         self._in_reply_to = config.template("in_reply_to")
         self._recipients_max = config.integer("recipients_max")

@@ -4,7 +4,7 @@ import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any, Final
-from urllib.parse import quote
+from urllib.parse import quote, unquote
 
 from molecule.component.config import Config
 from molecule.component.imported_api import ApiOperation
@@ -54,7 +54,7 @@ class _Parameter:
         """Return the text that replaces the placeholder in the path."""
         prefix = {"label": ".", "matrix": f";{self.name}="}.get(self.style, "")
         text = self.joined(value, prefix if prefix and self.explode else ",")
-        if not text:
+        if not unquote(text).strip():
             # The path of one item would become that of the whole collection.
             raise self.error("must not be empty")
         return prefix + text
@@ -158,6 +158,8 @@ class OperationHead(RequestHead):
             if not text.isprintable():
                 raise parameter.error("must not contain line breaks or control characters")
             if parameter.location == "cookie":
+                if ";" in text:
+                    raise parameter.error("must not contain `;`, which would add a cookie")
                 cookies.append(f"{parameter.name}={text}")
             else:
                 headers[parameter.name] = text

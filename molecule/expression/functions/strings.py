@@ -3,6 +3,7 @@
 import base64
 import binascii
 import hashlib
+import html
 import math
 import re
 from functools import partial
@@ -131,6 +132,10 @@ def _serialize(value: Any) -> Any:
     return text
 
 
+def _escape_html(text: str) -> str:
+    return html.escape(_sized("escape_html", text))
+
+
 def _sha256(text: str) -> str:
     return hashlib.sha256(_sized("sha256", text).encode()).hexdigest()
 
@@ -154,5 +159,6 @@ FUNCTIONS: Final = (
     standard("decodeUrlComponent", "<s->", partial(_decode_url, "decodeUrlComponent")),
     added("parse", "<s>", _parse),
     added("serialize", "<x>", _serialize),
+    added("escape_html", "<s>", _escape_html),
     added("sha256", "<s>", _sha256),
 )

@@ -16,10 +16,17 @@ _CRLF: Final = "\r\n"
 _ARROW_ROWS_MIN: Final = 128
 """Fewer rows do not repay the fixed cost of Arrow's calls."""
 _FORMULAS: Final[Mapping[str, re.Pattern[str]]] = {
-    "default": re.compile(r"[\t\r\n]*(?:=|[-+@][^(|!]*[(|!])"),
+    "default": re.compile(
+        r"[\t\r\n]*(?:=|(?![-+][0-9 ()./-]+\Z|[-+][0-9.,]+[eE][-+]?[0-9]+\Z)[-+@].*?"
+        # A call, a link, an operator or a reference to cells.
+        r"(?:[(|!]|[&+*^=<>][ $]*[\w\"]|\b[A-Za-z]{1,3}(?:\$?[0-9]+|:\$?[A-Za-z]{1,3})\b))",
+        re.DOTALL,
+    ),
     "strict": re.compile(r"(?![-+][0-9]+(?:[.,][0-9]+)*\Z)(?:[\t\r\n]| *[-+=@])"),
 }
 """The start of a field that needs escaping, for each value of `layout.escape_formulas`."""
+_SEPARATORS: Final = ",;\t"
+"""A spreadsheet splits a line at the one that its locale uses, whatever the file's delimiter is."""
 _MAY_START_FORMULA: Final = re.compile(r"\0[-+=@ \t\r\n]")
 _FORMULA_STARTS: Final = frozenset(map(str.encode, "-+=@ \t\r\n"))
 _BLANK_STARTS: Final = frozenset({b"", b" ", b"\t", b"\x1a"})
@@ -55,7 +62,7 @@ def format_csv(names: Sequence[str], rows: list[Any], layout: CsvLayout) -> str:
 
     def write_row(fields: Sequence[str]) -> None:
         if formula is not None:
-            fields = [f"'{text}" if formula.match(text) else text for text in fields]
+            fields = _as_text(fields, formula, layout)
         # Without quotes, a row of blank fields would be skipped when reading.
         is_blank = not any(text.strip(" \t\x1a") for text in fields)
         (quoting_all if is_blank else minimal).writerow(fields)
@@ -97,6 +104,7 @@ def _with_arrow(columns: Sequence[Column], layout: CsvLayout) -> str | None:
 
     types, delimiter, arrays = FieldTypes(layout), layout.delimiter or ",", []
     marks = [mark.encode() for mark in f"{delimiter}{layout.quote}{_CRLF}"]
+    inner_starts = [f"{one}{sign}".encode() for one in _SEPARATORS for sign in "-+=@"]
     has_content = False
     for column in columns:
         if column.is_arrow and column.kind is not Kind.ANY:
@@ -108,7 +116,12 @@ def _with_arrow(columns: Sequence[Column], layout: CsvLayout) -> str | None:
                 return None
         starts = set(pc.unique(pc.binary_slice(array.cast(pa.binary()), 0, 1)).to_pylist())
         has_content = has_content or starts.isdisjoint(_BLANK_STARTS)
-        if starts & _FORMULA_STARTS or any(map(characters(array).__contains__, marks)):
+        content = characters(array)
+        if (
+            starts & _FORMULA_STARTS
+            or any(map(content.__contains__, marks))
+            or any(one[:1] in content and one in content for one in inner_starts)
+        ):
             distinct = array.dictionary_encode()
             escaped = _escaped(distinct.dictionary.to_pylist(), layout)
             array = pa.array(escaped, pa.string()).take(distinct.indices)
@@ -130,8 +143,10 @@ def _texts(column: Column, types: FieldTypes) -> list[str]:
 
 def _escaped(texts: list[str], layout: CsvLayout) -> list[str]:
     joined, quote = "\0" + "\0".join(texts), layout.quote
-    if (formula := _FORMULAS.get(layout.escape_formulas)) and _MAY_START_FORMULA.search(joined):
-        texts = [f"'{text}" if formula.match(text) else text for text in texts]
+    if (formula := _FORMULAS.get(layout.escape_formulas)) and (
+        _MAY_START_FORMULA.search(joined) or _has_inner_start(joined, layout)
+    ):
+        texts = _as_text(texts, formula, layout)
         joined = "".join(texts)
     marks = f"{layout.delimiter or ','}{quote}{_CRLF}"
     if not any(mark in joined for mark in marks):
@@ -141,6 +156,28 @@ def _escaped(texts: list[str], layout: CsvLayout) -> list[str]:
         f"{quote}{text.replace(quote, quote * 2)}{quote}" if has_mark(text) else text
         for text in texts
     ]
+
+
+def _as_text(texts: Sequence[str], formula: re.Pattern[str], layout: CsvLayout) -> list[str]:
+    """Put an apostrophe before each formula, also one that follows another locale's separator."""
+
+    def inner(match: re.Match[str]) -> str:
+        return f"{match[0][0]}'{match[0][1:]}" if _FORMULAS["default"].match(match[1]) else match[0]
+
+    marked = [f"'{text}" if formula.match(text) else text for text in texts]
+    if not _has_inner_start("".join(texts), layout):
+        return marked
+    for separator in _SEPARATORS.replace(layout.delimiter or ",", ""):
+        pattern = re.compile(f"{separator}([-+=@][^{separator}]+)")
+        marked = [pattern.sub(inner, text) for text in marked]
+    return marked
+
+
+def _has_inner_start(text: str, layout: CsvLayout) -> bool:
+    return any(
+        one in text and one != (layout.delimiter or ",") and re.search(f"{one}[-+=@]", text)
+        for one in _SEPARATORS
+    )
 
 
 def _field(value: Any, name: str, types: FieldTypes, layout: CsvLayout) -> str:

@@ -16,6 +16,7 @@ from molecule.component.batches.binary_fields import (
 from molecule.component.spec import Field, FieldKind
 from molecule.expression.expression import data_error
 from molecule.expression.names import Names
+from molecule.expression.places import as_content
 from molecule.expression.template import Template, format_scalar, typed_content
 from molecule.formats import writing
 from molecule.formats.fixed_scale import with_scales
@@ -168,12 +169,24 @@ def body_value(
     template: Template | None, document: Document, names: Names, headers: Mapping[str, str]
 ) -> Any:
     """Return the value to encode, with the bytes of a binary body or of a form's files."""
-    header = next((text for name, text in headers.items() if name.lower() == "content-type"), "")
+    header = _content_type(headers)
+    template = template and as_content(template, header)
     value = content_of(template, document, names, takes_bytes=is_binary_media(header))
     if not (isinstance(value, dict) and header.lower().startswith(_MULTIPART)):
         return value
     restored = with_bytes(*typed_content(template, document, names))
     return {name: _with_file_bytes(field, restored[name]) for name, field in value.items()}
+
+
+def rendered_body(
+    template: Template, document: Document, names: Names, headers: Mapping[str, str]
+) -> Any:
+    """Return the value of a body that holds no bytes."""
+    return as_content(template, _content_type(headers)).value(document, names)
+
+
+def _content_type(headers: Mapping[str, str]) -> str:
+    return next((text for name, text in headers.items() if name.lower() == "content-type"), "")
 
 
 def _with_nil_elements(value: Any, layout: Mapping[str, Any]) -> tuple[Any, Mapping[str, Any]]:

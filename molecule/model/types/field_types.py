@@ -57,13 +57,15 @@ CALCULATED: Final = "calculated"
 """A decimal without an SQL type, such as a product. A writer infers its type from the values."""
 FIXED_SCALE: Final = "dec("
 """Starts the type of a number that is written with all its places. No source uses this synonym."""
+ESCAPED_TEXT: Final = "char varying"
+"""The type of text that is already escaped for HTML or XML. No source uses this synonym."""
 _SCALARS: Final = "[]"
 NOT_NULL: Final = frozenset({"json not null", "jsonb not null"})
 """The types whose null is the JSON value `null`, and not SQL's NULL."""
 _NAMED: Final = {
     name: FieldType(family)
     for family, names in {
-        Family.TEXT: "varchar,character varying,character,bpchar,char",
+        Family.TEXT: f"varchar,character varying,character,bpchar,char,{ESCAPED_TEXT}",
         Family.BOOLEAN: "bool",
         Family.INTEGER: "tinyint,smallint,integer,int,int2,int4,int8,utinyint,usmallint,uinteger",
         Family.DECIMAL: "decimal,dec,hugeint,uhugeint",

@@ -16,12 +16,13 @@ from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import data_error
+from molecule.expression.places import INVALID_XML_CHARACTER
 from molecule.formats.text_encoding import CHARSETS, decode_text
 from molecule.model import error_text
 from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig
 from molecule.steps.data.content import FROM, as_written, emit_result, input_bytes, input_text
-from molecule.steps.data.encode import ENCODINGS, INVALID_XML_CHARACTER
+from molecule.steps.data.encode import ENCODINGS
 from molecule.steps.data.stored_content import loads_stored
 
 _URL: Final = bytes.maketrans(b"-_", b"+/")

@@ -2,8 +2,8 @@
 
 import base64
 import html
-import re
 from collections.abc import Callable, Iterable, Iterator
+from dataclasses import replace
 from typing import Final
 from urllib.parse import quote
 
@@ -15,8 +15,10 @@ from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import data_error
+from molecule.expression.places import INVALID_XML_CHARACTER
 from molecule.model.document import Document, Stored
 from molecule.model.errors import InvalidConfig
+from molecule.model.types.field_types import ESCAPED_TEXT, own_types
 from molecule.steps.data.content import FROM, emit_result, input_text
 from molecule.steps.data.stored_content import chunks_of, gathered, written_content
 
@@ -27,8 +29,6 @@ _BYTE_ENCODERS: Final[dict[str, Callable[[bytes], str]]] = {
     "url": lambda content: quote(content, safe=""),
 }
 ENCODINGS: Final = (*_BYTE_ENCODERS, "html", "xml")
-INVALID_XML_CHARACTER: Final = re.compile("[^\t\n\r\x20-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]")
-"""Matches characters that XML 1.0 forbids even when they are escaped."""
 
 
 @step(
@@ -92,7 +92,10 @@ class DataEncode(CoreCapabilities, standard=True):
         text = input_text(document, self._from)
         if self._as == "xml" and (invalid := INVALID_XML_CHARACTER.search(text)):
             raise data_error(f"as: XML does not allow the character {invalid[0]!r}", field="as")
-        return emit_result(document, html.escape(text))
+        # The type keeps a template from escaping the text again.
+        escaped = html.escape(text)
+        types = own_types(escaped, ESCAPED_TEXT)
+        return Emit(None, replace(document, value=escaped, media_type="text/plain", types=types))
 
     def _encode(self, content: bytes) -> str:
         text = _BYTE_ENCODERS[self._as](content)

@@ -11,6 +11,7 @@ from molecule.component.listener_protocols import HEADER_LENGTH_MAX, HEADER_NAME
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import format_value
+from molecule.expression.places import HEADER, within
 from molecule.formats.fixed_scale import scaled_type
 from molecule.formats.http import body_encoding
 from molecule.formats.http.content_types import ContentType
@@ -71,7 +72,8 @@ class Respond(CoreCapabilities, standard=True):
 
     def __init__(self, config: Config) -> None:
         self._status = config.template("status")
-        self._headers = config.optional_template("headers")
+        headers = config.optional_template("headers")
+        self._headers = None if headers is None else within(headers, HEADER)
         self._body = config.optional_template("body")
         self._encoder = body_encoding.BodyEncoder(config.anything("layout"))
 

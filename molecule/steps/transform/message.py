@@ -9,6 +9,7 @@ from molecule.component.data_flow import DataFlow, Extent, Records
 from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
+from molecule.expression.places import as_content
 from molecule.expression.template import typed_content
 from molecule.model.document import Document
 from molecule.model.types.field_types import own_types
@@ -27,7 +28,7 @@ from molecule.model.types.field_types import own_types
             ),
             "media_type": Field.text(
                 "Media type of the new value. Default: `text/plain` for a string, "
-                "otherwise `application/json`.",
+                "otherwise `application/json`. XML, HTML and JSON escape a string's values.",
                 required=False,
             ),
         },
@@ -51,8 +52,8 @@ class Message(CoreCapabilities, standard=True):
     result_setting = "value"
 
     def __init__(self, config: Config) -> None:
-        self._value = config.template("value")
         self._media_type = config.optional_text("media_type")
+        self._value = as_content(config.template("value"), self._media_type or "text/plain")
 
     def process(self, document: Document, context: StepContext) -> Emit:
         """Emit the document with its new value."""

@@ -122,7 +122,7 @@ def test_soap_documents_need_no_envelope():
     method: POST
     path: /
     headers: {SOAPAction: a, Content-Type: text/xml}
-    body: '<e:Envelope xmlns:e="http://schemas.xmlsoap.org/soap/envelope/"><e:Body>${$}</e:Body></e:Envelope>'
+    body: '<e:Envelope xmlns:e="http://schemas.xmlsoap.org/soap/envelope/"><e:Body>${$raw($)}</e:Body></e:Envelope>'
 """)
     write({"in": "<n>1</n>", "out": '<?xml version="1.0"?><n>2</n>'})
     assert compare("--input in --expect out")[1:] == [

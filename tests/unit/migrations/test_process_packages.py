@@ -193,6 +193,22 @@ def test_a_stored_version_is_held_if_its_hash_of_xml_would_change(settings, is_k
     assert (reason in hold, bool(hold)) == (True, bool(reason))
 
 
+@pytest.mark.parametrize(
+    ("steps", "is_held"),
+    [
+        ("{id: m, type: message, value: '<a>${a}</a>', media_type: text/xml}", True),
+        ("{id: m, type: message, value: '<a>${a}</a>'}", False),
+        ("{id: m, type: combine, format: csv}, {id: h, type: data.hash}", True),
+        ("{id: m, type: combine, format: csv}", False),
+    ],
+)
+def test_a_stored_version_is_held_if_escaping_may_change_its_key(steps, is_held):
+    built = stored(steps + ", {id: d, type: dedup, key: $}", 2)
+    old = process_packages.with_marks_of_age(built, 5, {12: 1, 13: 9})
+    hold = process_packages.hold(orjson.loads(process_packages.migrate(old)), {})
+    assert ("now escapes its values" in hold, bool(hold)) == (is_held, is_held)
+
+
 @pytest.mark.parametrize(("path", "is_held"), [("a", True), ("b", False)])
 def test_a_hash_of_xml_holds_a_version_only_if_it_can_reach_the_key(path, is_held):
     paths = {"a": ["{id: h, type: data.hash, from: xml}"], "b": ["{id: m, type: combine}"]}

@@ -35,6 +35,7 @@ from molecule.connectors.http.sync.records import value_at, with_values
 from molecule.connectors.http.sync.settings import request_config
 from molecule.expression.expression import Expression, data_error, format_value
 from molecule.expression.names import Names
+from molecule.formats.http.body_encoding import rendered_body
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 from molecule.model.errors import InvalidConfig
@@ -196,7 +197,9 @@ class ProfileList(HttpPaginate, standard=True):
         result = {**page, "path": path, "headers": head.headers(document, names)}
         if "value" in page:
             body = changes.optional_template("body")
-            result["value"] = body.value(document, names) if body else {}
+            result["value"] = (
+                rendered_body(body, document, names, result["headers"]) if body else {}
+            )
         return self._paging.with_first_position(result)
 
 

@@ -26,7 +26,7 @@ from molecule.connector_base.http.responses.response_bodies import parse_body, p
 from molecule.connectors.http.sync.records import as_list, record_of, value_at
 from molecule.connectors.http.sync.settings import address_of, request_config
 from molecule.expression.names import Names
-from molecule.formats.http.body_encoding import BodyEncoder
+from molecule.formats.http.body_encoding import BodyEncoder, rendered_body
 from molecule.model.document import Document
 from molecule.model.effect import Blame, ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
@@ -112,12 +112,13 @@ class Endpoint:
     def message(self, inputs: Mapping[str, Any], names: Names, body: Any = None) -> Message:
         """Render the request. `body` applies unless one is declared. Raises `StepError`."""
         document = self._document(inputs, names)
+        headers = self._head.headers(document, names)
         if template := self.config.optional_template("body"):
-            body = template.value(document, names)
+            body = rendered_body(template, document, names, headers)
         return {
             "method": self.method,
             "path": self._head.path(document, names),
-            "headers": self._head.headers(document, names),
+            "headers": headers,
             "content": None,
             "redirects": False,
             "value": {} if body is None and self.method == "POST" else body,
