@@ -247,7 +247,7 @@ def park(
     _enter_state(state, execution, target, changes, {"reason": reason, **facts})
     changes.add_event(state, execution, target.value.lower(), {"reason": reason, **facts})
     failure_notifications.notify_outcome(state, execution, changes, facts)
-    record_queues.release_key(state, execution, changes)
+    record_queues.on_blocked(state, execution, changes)
     if not run_queues.is_queued_for_key(state, execution):
         in_doubt_until_ms = in_flight_until_ms(state, execution)
         straggler_key_locks.register_parked(

@@ -173,6 +173,7 @@ def _traits(definition: ProcessDefinition) -> tuple[str, ...]:
         version_traits.ORDERS_WRITES: bool(order.writes),
         version_traits.KEEPS_RECORD_TURN: kept_turns.keeps_turn(definition),
         version_traits.KEEPS_EVERY_TURN: kept_turns.keeps_every_turn(definition),
+        version_traits.KEEPS_BLOCKED_TURN: kept_turns.keeps_blocked_turn(definition),
         version_traits.ORDERS_MESSAGES: any(step.writes.ordering_key for step in steps),
         version_traits.REPEATS_IN_NEW_RUN: resent_requests.repeats_in_new_run(definition),
         **({order.input_key.trait(): True} if order.input_key else {}),

@@ -38,8 +38,8 @@ def on_stopped(state: ClusterState, execution: Execution, changes: Changes) -> N
             continue
         if waiter.concurrency_key.startswith(list_queues.LISTS):
             changes.touch(waiter)
-            record_queues.release_key(state, waiter, changes)
-        elif run_queues.is_queued_for_key(state, waiter):
+            record_queues.on_blocked(state, waiter, changes)
+        if run_queues.is_queued_for_key(state, waiter):
             if _may_be_passed(state, waiter):
                 _give_up_turn(state, waiter, changes)
             else:

@@ -92,10 +92,17 @@ def on_waiting(state: ClusterState, execution: Execution, changes: Changes) -> N
         and execution.reason != WaitReason.DISPATCHED
     )
     if not is_kept:
-        release_key(state, execution, changes)
+        _release_key(state, execution, changes)
 
 
-def release_key(state: ClusterState, execution: Execution, changes: Changes) -> None:
+def on_blocked(state: ClusterState, execution: Execution, changes: Changes) -> None:
+    """Release the key of an execution that waits for an operator, unless its writes need it."""
+    traits = run_queues.version_of(state, execution).traits
+    if state.rules_version < _KEPT_TURN_RULES or version_traits.KEEPS_BLOCKED_TURN not in traits:
+        _release_key(state, execution, changes)
+
+
+def _release_key(state: ClusterState, execution: Execution, changes: Changes) -> None:
     """Let later executions pass one that waits. The write log orders its remaining writes."""
     is_active = state.rules_version >= replay_table.RECORD_TURNS
     if is_active and execution.concurrency_key.startswith(KEY_PREFIX):

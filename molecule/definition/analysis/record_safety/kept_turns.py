@@ -43,6 +43,20 @@ def keeps_every_turn(definition: ProcessDefinition) -> bool:
     )
 
 
+def keeps_blocked_turn(definition: ProcessDefinition) -> bool:
+    """Return whether an execution keeps its turn while it is parked, or waits for a record.
+
+    Either can happen before any step, so the process needs no wait of its own.
+    """
+    order = definition.write_order
+    return order.input_key is not None and any(
+        (_cannot_be_left_out(definition, one) or _replaces_table(one))
+        and not accepted_warnings.accepts(definition, one, WarningCode.OVERTAKEN_WRITE)
+        for one in _steps(definition)
+        if one.path not in order.writes
+    )
+
+
 def needs_turn_during_wait(definition: ProcessDefinition, step: StepNode) -> bool:
     """Return whether the step follows a wait, and its write cannot be left out if it is late."""
     earlier = step_roles.before(definition.steps, step.path)
@@ -71,6 +85,12 @@ def _cannot_be_left_out(definition: ProcessDefinition, step: StepNode) -> bool:
     if (plan := definition.write_order.writes.get(step.path)) is None:
         return writes.hides_keys or (writes.by_row and writes.kind in _CHANGING)
     return plan.is_opaque or writes.is_partial or not plan.can_skip
+
+
+def _replaces_table(step: StepNode) -> bool:
+    """Return whether the step refills a table. Outside the write log, that is a staging table."""
+    is_replacement = step.writes.kind is WriteKind.REPLACE and step.joins_rows
+    return is_replacement and step_roles.has_fixed_target(step)
 
 
 def _waits(step: StepNode) -> bool:

@@ -27,6 +27,7 @@ SIGNAL = {"id": "wake", "type": "signal.send", "execution": "${ref}", "signal": 
 COMBINE = {"id": "all", "type": "combine", "by": "id"}
 PUT = {"id": "put", "type": "http.request", "connection": "api", "method": "PUT"}
 PUBLISH = {"id": "put", "type": "queue.put", "queue": "orders", "key": "id"}
+DISPATCH = {"id": "sub", "type": "dispatch", "process": "job", "wait": True, "output": "keep"}
 MOVE = {"id": "move", "type": "file.move", "connection": "files", "path": "${a}", "to": "${b}"}
 
 
@@ -102,6 +103,23 @@ def test_a_transaction_shares_its_versions_only_with_one_of_the_same_name():
 )
 def test_one_process(job, found):
     assert warned(job) == [("job", *one) for one in found.items()]
+
+
+@pytest.mark.parametrize(
+    ("call", "more", "is_refused"),
+    [
+        ({}, {}, True),
+        ({"process": "${next}"}, {}, True),
+        ({"process": "other"}, {}, False),
+        ({"wait": False}, {}, False),
+        ({}, {"options": {"concurrency": {"by": "n"}}}, False),
+        ({}, {"accept_warnings": ["overtaken_write"]}, False),
+    ],
+)
+def test_a_process_that_may_wait_for_itself_cannot_keep_its_turn(call, more, is_refused):
+    job = process(DISPATCH | {"when": "n > 0"} | call, PUBLISH, **more)
+    found = warned(job, process(WAIT, name="other"))
+    assert found == [("job", "put", "overtaken_write")] * is_refused
 
 
 TOTALS = {"id": "totals", "type": "aggregate", "count": "n", "max": {"v": "v"}}

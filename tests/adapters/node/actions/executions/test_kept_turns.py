@@ -1,4 +1,4 @@
-"""A list, or an execution that waits for another, is never overtaken unnoticed."""
+"""A list, or an execution that is parked or waits for another, is never overtaken unnoticed."""
 
 import json
 
@@ -26,14 +26,19 @@ def order(number, n, *, slow=False):
     return {"id": number, "n": n, "slow": slow}
 
 
-async def play(shop, *inputs):
-    """Let each input get as far as it can before the next one arrives, and then finish all."""
+async def start(shop, *inputs):
+    """Let each input get as far as it can before the next one arrives."""
     names = []
     for documents in inputs:
         names.append(await shop.node.submit(*documents))
         for name in (names[-1], *shop.node.node.state.executions):
             await shop.node.interleaving.advance(100, only=name)
         assert not state_checks.violations(shop.node.node.state)
+    return names
+
+
+async def play(shop, *inputs):
+    names = await start(shop, *inputs)
     await shop.node.settle()
     assert not state_checks.violations(shop.node.node.state)
     return [await shop.node.read("execution", name) for name in names]
@@ -109,3 +114,60 @@ async def test_a_record_whose_duplicate_was_dropped_arrives_by_the_repair_of_its
     await shop.repair()
     await shop.node.settle()
     assert (shop.sent(), (await shop.node.read("failures"))["items"]) == ([1], [])
+
+
+PAY_ONCE = post(more="when: slow, once_per: {payment: id}, body: {id: '${id}'}")
+
+
+@pytest.mark.parametrize("others", [[], [order(2, 9)]], ids=["record", "list"])
+async def test_a_parked_execution_publishes_before_the_newer_one(shop, others):
+    await shop.apply(PAY_ONCE, PUBLISH, options="")
+    shop.unanswered.add(("pay", 1))
+    seen = published(shop)
+    older = await shop.run(order(1, 1, slow=True), *others, state="IN_DOUBT")
+    await start(shop, [order(1, 2)])
+    await shop.resolve(older, "done")
+    assert [n for n in seen if n != 9] == [1, 2]
+
+
+async def test_a_parked_execution_holds_up_no_other_record(shop):
+    await shop.apply(PAY_ONCE, PUBLISH, options="")
+    shop.unanswered.add(("pay", 1))
+    seen = published(shop)
+    await play(shop, [order(1, 1, slow=True)], [order(2, 2)])
+    assert seen == [2]
+
+
+async def test_a_list_that_waits_for_a_record_in_doubt_publishes_before_the_newer_one(shop):
+    await shop.apply(PAY_ONCE, PUBLISH, options="", other=PAY_ONCE)
+    shop.unanswered.add(("pay", 1))
+    holder = await shop.run(order(1, 0, slow=True), state="IN_DOUBT", process="other")
+    seen = published(shop)
+    older, _ = await start(shop, [order(1, 1, slow=True), order(2, 9)], [order(1, 2)])
+    assert (await shop.node.read("execution", older))["state"] == "WAITING"
+    await shop.resolve(holder, "done")
+    assert [n for n in seen if n != 9] == [1, 2]
+
+
+async def test_a_parked_execution_merges_its_own_staging_table(shop):
+    shop.sql("CREATE TABLE stage (id integer, n integer, slow boolean)")
+    await shop.apply(
+        "{id: stage, type: sql.replace, connection: db, table: stage, output: keep}",
+        PAY_ONCE,
+        "{id: merge, type: sql.execute, connection: db, effect: idempotent, write_kind: overwrite, "
+        "statement: 'REPLACE INTO marks SELECT id, n FROM stage'}",
+        options="",
+    )
+    shop.unanswered.add(("pay", 1))
+    older = await shop.run(order(1, 1, slow=True), state="IN_DOUBT")
+    await start(shop, [order(2, 2)])
+    await shop.resolve(older, "done")
+    assert shop.rows("marks") == [(1, 1), (2, 2)]
+
+
+async def test_an_accepted_write_lets_later_inputs_pass_a_parked_execution(shop):
+    await shop.apply(PAY_ONCE, PUBLISH[:-1] + ", accept_warnings: [overtaken_write]}", options="")
+    shop.unanswered.add(("pay", 1))
+    seen = published(shop)
+    await play(shop, [order(1, 1, slow=True)], [order(1, 2)])
+    assert seen == [2]
