@@ -14,7 +14,13 @@ from molecule.component.replacements import IF_INCOMPLETE, IF_INCOMPLETE_FIELD
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.writes import UNDECLARED
 from molecule.connector_base.sql.statement import Statement
-from molecule.connectors.sql import returned_rows, selected_inserts, table_rules, time_rules
+from molecule.connectors.sql import (
+    returned_rows,
+    selected_inserts,
+    statement_facts,
+    table_rules,
+    time_rules,
+)
 from molecule.connectors.sql.bulk.fitting import TableWrite
 from molecule.connectors.sql.bulk.table_writer import Refusals
 from molecule.connectors.sql.bulk.target_table import TargetTable
@@ -109,6 +115,10 @@ class SqlExecute(WriteOperation, standard=True):
         self._is_call = returned_rows.is_call(text)
         self.writes = replace(UNDECLARED, sets_values=keyword_checks.sets_values(text))
         self.effect = Effect.IDEMPOTENT if self._exactly_once else Effect.ONCE
+
+    def named_tables(self) -> frozenset[str]:
+        """Return the tables that the statement writes, or none if unknown."""
+        return statement_facts.written_tables(self._statement.body)
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build the request from the statement's parameter values."""

@@ -16,7 +16,7 @@ from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connector_base.sql.statement import Statement
 from molecule.connector_base.support.saved_cursors import SEARCH_TERMS
-from molecule.connectors.sql import time_rules
+from molecule.connectors.sql import statement_facts, time_rules
 from molecule.connectors.sql.bulk.reading import read_all
 from molecule.connectors.sql.bulk.result_sink import PAGE_ROWS, too_many_rows
 from molecule.connectors.sql.connector import Sql
@@ -114,6 +114,14 @@ class SqlQuery(CoreCapabilities, standard=True):
         again = copy(self)
         again.repeats_from = self.cursor.start_of(rows) if self.cursor else None
         return again
+
+    def named_tables(self) -> frozenset[str]:
+        """Return the tables that the query reads, or none if unknown."""
+        return statement_facts.read_tables(self._statement.body)
+
+    def volatile_columns(self) -> frozenset[str]:
+        """Return the columns that only the clock or chance computes."""
+        return statement_facts.volatile_columns(self._statement.body)
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build the request from the query's parameter values."""

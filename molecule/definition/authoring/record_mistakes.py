@@ -9,6 +9,7 @@ from molecule.definition.analysis.record_safety import (
     key_names,
     own_source,
     record_risks,
+    row_checks,
     shared_keys,
 )
 from molecule.definition.process.accepted_warnings import Question
@@ -38,6 +39,13 @@ def warn(definition: ProcessDefinition, findings: Findings) -> None:
             hint = f"move step {reversing.id} into this one's `undo`"
             question = Question(WarningCode.REVERSED_REQUEST, what, hint, "it takes nothing back")
             findings.warnings += question.about(definition, step)
+    if unchecked := row_checks.unchecked_mark(definition):
+        mark, reason = unchecked
+        what = f"{reason}, so this step may mark a row whose latest change was never sent"
+        hint = "mark a row only if it still has the values that were sent, or read with a `cursor`"
+        intent = "no row changes during its delivery, or this step already rules that out"
+        question = Question(WarningCode.STALE_RECORD, what, hint, intent)
+        findings.warnings += question.about(definition, mark)
     relevant = [x for x in steps if record_risks.is_request(x) or x.capabilities.offers_choice]
     source = own_source.find(definition) if relevant else None
     for step in relevant:

@@ -13,6 +13,7 @@ from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator
 from dataclasses import replace
 from functools import partial
+from itertools import islice
 from typing import Final
 
 from molecule.component.triggering import TRIGGER_PROPERTY
@@ -23,6 +24,7 @@ from molecule.definition.process.model import OnError, RowCheck
 from molecule.engine.flow import selection, step_outcomes
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import StepNote
+from molecule.engine.state import volatile_fields
 from molecule.engine.state.frames import Effects, Paused, Sequence
 from molecule.engine.state.run_state import Run
 from molecule.engine.state.source_rows import SourceRows
@@ -39,6 +41,7 @@ _MARK_CHECK_MS_MIN: Final = 100
 _MARK_CHECK_FACTOR: Final = 10
 """A loop that marks row by row spends at most a tenth of its time on new reads."""
 _LONG_LIST_ROWS: Final = 20_000
+_SAMPLE_ROWS: Final = 100
 _Read = tuple[RowCheck, SourceRows]
 
 
@@ -109,8 +112,8 @@ def _holds_back_mark(run: Run, sequence: Sequence, check: RowCheck, source: Sour
         return False
     message = (
         f"a row has changed since step {check.steps[0].path} read it, so it stays unmarked for the "
-        "next run; if the read returns other values each time, as `now()` does, add "
-        "`accept_warnings: [stale_record]` to this step"
+        "next run; if that happens in every run, remove the column that depends on the time, or "
+        "add `accept_warnings: [stale_record]` to this step"
     )
     failure = Failure(ErrorClass.DATA, CHANGED_CODE, message)
     is_combined = check.mark is not None and check.mark.is_combined
@@ -194,12 +197,16 @@ def is_new_read(run: Run, frame: Effects) -> bool:
 def on_read(run: Run, frame: Effects, result: DocumentList | Failure) -> list[Sequence | Effects]:
     """Compare the rows of a new read, and return the steps and requests that waited for it."""
     check, source = next(one for one in _reads(run) if one[1].reading is frame)
-    stored = source.rows or DocumentList()
+    stored, probe, source.probe = source.rows or DocumentList(), source.probe, None
     if isinstance(result, Failure):
         source.outdated, source.problem = set(run.lists.ids(stored)), result
     else:
+        if probe is not None:
+            source.volatile |= probe.confirmed(_sample(run, result))
         _compare(run, check, source, result)
         source.problem = None
+        if probe is None and _starts_probe(run, check, source, result):
+            return []
     for other in run.source_rows.values():
         # Two slow reads would otherwise outdate each other for ever.
         if other.checked_at_ms and frame.started_at_ms - other.checked_at_ms <= PACING_MS_MAX:
@@ -208,6 +215,24 @@ def on_read(run: Run, frame: Effects, result: DocumentList | Failure) -> list[Se
     source.duration_ms = run.now_ms - frame.started_at_ms
     source.reading, source.checked_at_ms, source.tries = None, run.now_ms, {}
     return waiting
+
+
+def _starts_probe(run: Run, check: RowCheck, source: SourceRows, current: DocumentList) -> bool:
+    """Read once more if no row is confirmed, because a field may differ in every read."""
+    stored = source.rows or DocumentList()
+    if not current or len(source.outdated) < stored.count:
+        return False
+    probe = volatile_fields.suspect(_sample(run, stored), _sample(run, current))
+    # With other keys these are other rows, and a request may lease yet more of them.
+    if not probe.fields or not probe.fields.isdisjoint(check.mark.key if check.mark else ()):
+        return False
+    source.probe, source.tries = probe, {}
+    _start_read(run, check, source)
+    return True
+
+
+def _sample(run: Run, rows: DocumentList) -> list[object]:
+    return [row.value for row in islice(run.lists.documents(rows), _SAMPLE_ROWS)]
 
 
 def _reads(run: Run) -> Iterator[_Read]:
@@ -256,11 +281,18 @@ def _compare(run: Run, check: RowCheck, source: SourceRows, current: DocumentLis
     """Note the stored rows that have no equal among the current ones."""
     fields = row_checks.used_fields(run.process.definition, check.steps[-1])
     stored, key = source.rows or DocumentList(), check.mark.key if check.mark else ()
+    ignored = source.volatile | {(name,) for name in row_checks.volatile_columns(check.steps[0])}
+
+    def content_of(row: Document) -> bytes:
+        if ignored:
+            row = replace(row, value=volatile_fields.without(row.value, ignored))
+        return digest(row, fields)
+
     # Equal rows are separate records, so each needs its own counterpart.
-    unmatched = Counter(digest(row, fields) for row in run.lists.documents(current))
+    unmatched = Counter(map(content_of, run.lists.documents(current)))
     source.outdated, source.changed, keys = set(), set(), set[bytes]()
     for row in run.lists.documents(stored):
-        if unmatched[content := digest(row, fields)]:
+        if unmatched[content := content_of(row)]:
             unmatched[content] -= 1
         else:
             source.outdated.add(row.id)
@@ -270,7 +302,7 @@ def _compare(run: Run, check: RowCheck, source: SourceRows, current: DocumentLis
     # A change can move a row behind a query's limit. A request may lease its rows instead.
     if not (check.steps[0].spec.reads_current and current.count >= stored.count):
         keys.clear()
-    new = (row for row in run.lists.documents(current) if unmatched[digest(row, fields)])
+    new = (row for row in run.lists.documents(current) if unmatched[content_of(row)])
     keys.update(digest(row, key) for row in new)
     # One mark may stand for several rows, such as the lines of an order.
     source.changed = {row.id for row in run.lists.documents(stored) if digest(row, key) in keys}

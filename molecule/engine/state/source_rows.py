@@ -7,6 +7,8 @@ from typing import Any, Self
 from molecule.data.lists.document_lists import DocumentList
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.state.frames import Effects, Running, Sequence
+from molecule.engine.state.volatile_fields import Probe
+from molecule.expression.field_paths import FieldPath
 from molecule.model.document import Document, is_batch
 
 
@@ -38,6 +40,10 @@ class SourceRows:
     """The error of that read, if it failed."""
     duration_ms: int = 0
     """How long that read took."""
+    volatile: set[FieldPath] = field(default_factory=set)
+    """The fields that have differed in every row between two consecutive reads."""
+    probe: Probe | None = None
+    """Set while a further read tests whether some fields differ each time."""
 
     def encode(self, documents: Callable[[DocumentList], list[Any]]) -> dict[str, Any]:
         """Return the state as JSON data for a checkpoint."""

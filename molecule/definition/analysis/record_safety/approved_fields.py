@@ -8,7 +8,7 @@ from dataclasses import replace
 from molecule.definition.analysis import step_roles
 from molecule.definition.analysis.lineage import Lineage
 from molecule.definition.analysis.origins import PROPERTIES
-from molecule.definition.analysis.record_safety import record_questions
+from molecule.definition.analysis.record_safety import record_questions, row_checks
 from molecule.definition.process.model import ApprovedFields, ProcessDefinition, StepNode
 from molecule.definition.process.replication import expression_facts
 from molecule.definition.syntax.warning_codes import WarningCode
@@ -33,11 +33,12 @@ def _of(definition: ProcessDefinition, approval: StepNode) -> ApprovedFields:
         for path in lineage.of_result(write).inputs
     }
     # A time stamp of the run would otherwise raise a new question in each run.
+    earlier = list(step_roles.before(definition.steps, approval.path))
     varying = frozenset(
         name
-        for step in step_roles.before(definition.steps, approval.path)
+        for step in earlier
         for name, value in step_roles.assignments(step).items()
         if expression_facts.varies_by_run(value)
-    )
+    ).union(*map(row_checks.volatile_columns, earlier))
     kept = (path for path in sent if path[:1] != (PROPERTIES,))
     return ApprovedFields(tuple(sorted(kept)), varying)

@@ -15,7 +15,8 @@ from molecule.config import Limits
 from molecule.definition.analysis import step_roles
 from molecule.definition.analysis.lineage import Lineage
 from molecule.definition.analysis.origins import PROPERTIES
-from molecule.definition.analysis.record_safety import own_source, record_risks
+from molecule.definition.analysis.record_safety import own_source, record_risks, row_marks
+from molecule.definition.process import accepted_warnings
 from molecule.definition.process.model import (
     OnError,
     OutputMode,
@@ -26,12 +27,11 @@ from molecule.definition.process.model import (
 )
 from molecule.definition.syntax.warning_codes import WarningCode
 from molecule.expression.field_paths import FieldPath
-from molecule.model.effect import Effect, WriteKind
+from molecule.model.effect import Effect
 from molecule.model.naming.ids import StepId
 
 WATCH: Final = "$trigger"
 """The path of the read that repeats a watch. No step can have it."""
-_REPLACING: Final = (WriteKind.OVERWRITE, WriteKind.DELETE, WriteKind.REPLACE)
 _WATCH_SPEC: Final = Spec(
     summary="Read a watched row again.", effect=None, connection=True, reads_outside=True
 )
@@ -48,6 +48,13 @@ class _RepeatsChanges(Protocol):
 class _WatchesRows(Protocol):
     def row_reader(self) -> object | None:
         """Return an operation that outputs the row of an input, unless the row has left."""
+        ...
+
+
+@runtime_checkable
+class _NamesVolatileColumns(Protocol):
+    def volatile_columns(self) -> frozenset[str]:
+        """Return the columns that only the clock or chance computes."""
         ...
 
 
@@ -95,6 +102,13 @@ def used_fields(definition: ProcessDefinition, read: StepNode) -> list[FieldPath
         elif not step.capabilities.only_logs:
             used |= lineage.of_setting(step, keys).inputs | lineage.of_result(step).inputs
     return sorted(path for path in used if path[:1] != (PROPERTIES,))
+
+
+def volatile_columns(read: StepNode) -> frozenset[str]:
+    """Return the columns in which a read is known to differ each time."""
+    if isinstance(read.component, _NamesVolatileColumns):
+        return read.component.volatile_columns()
+    return frozenset()
 
 
 def _lineage_of_rows(definition: ProcessDefinition, last: StepNode) -> Lineage:
@@ -189,50 +203,54 @@ def _check(definition: ProcessDefinition, steps: tuple[StepNode, ...]) -> RowChe
         is_first = not any(_sends(one) or _marks(one, connection) for one in route)
         if _sends_one_at_a_time(step) and (unchecked or (is_first and step_roles.is_final(step))):
             after_outages.add(step.path)
-    mark = _mark(definition, steps, later)
+    mark = _checked_mark(definition, steps)
     return RowCheck(steps, frozenset(waits), frozenset(after_waits), frozenset(after_outages), mark)
 
 
-def _mark(
-    definition: ProcessDefinition, steps: tuple[StepNode, ...], later: list[StepNode]
-) -> RowMark | None:
-    """Return a poll's first write to its source, if the next run may deliver a row again."""
-    read, writes = steps[0], list(filter(_sends, later))
-    mark = next((one for one in writes if one.connection == read.connection), None)
-    if mark is None or not own_source.may_mark(mark) or not _may_be_checked(definition, mark):
+def _checked_mark(definition: ProcessDefinition, steps: tuple[StepNode, ...]) -> RowMark | None:
+    mark = _find_mark(definition, steps)
+    if mark is None or mark.changer or _child_around(definition, mark.step):
+        return None
+    if accepted_warnings.accepts(definition, mark.write, WarningCode.STALE_RECORD):
+        return None
+    later = {one.path for one in _after(definition, steps[-1])}
+    route = (x for x in step_roles.before(definition.steps, mark.step.path) if x.path in later)
+    return RowMark(mark.step.path, tuple(sorted(mark.key)), any(map(_merges, route)))
+
+
+def unchecked_mark(definition: ProcessDefinition) -> tuple[StepNode, str] | None:
+    """Return a mark that may cover a change which was never sent, and why nothing checks it."""
+    source = own_source.find(definition)
+    if source is None:
+        return None
+    read = next(one for one in definition.all_steps() if one.path == source.step)
+    steps = _steps_to_rows(definition, read)
+    mark = _find_mark(definition, steps or (read,))
+    if mark is None or mark.is_conditional:
+        return None
+    if not (steps and _is_repeatable(definition, read)):
+        return mark.write, f"the engine cannot repeat {read.path!r}"
+    if mark.changer:
+        return mark.write, f"{mark.changer.path!r} may itself change what {read.path!r} returns"
+    if block := _child_around(definition, mark.step):
+        return mark.write, f"the child executions of {block.path!r} cannot repeat {read.path!r}"
+    return None
+
+
+def _find_mark(definition: ProcessDefinition, steps: tuple[StepNode, ...]) -> row_marks.Mark | None:
+    read, writes = steps[0], list(filter(_sends, _after(definition, steps[-1])))
+    if read.capabilities.handles_files or all(x.connection != read.connection for x in writes):
         return None
     source = own_source.find(definition)
-    if source is None or not (source.step == read.path and source.mark and source.is_polled):
+    if source is None or source.step != read.path or not source.is_polled:
         return None
-    # A cursor, `diff` or `dedup` decides by itself whether a changed row comes again.
-    if definition.progress.bookmarks or any(map(step_roles.saves_progress, definition.all_steps())):
-        return None
-    route = [one for one in step_roles.before(definition.steps, mark.path) if one in later]
-    lineage = _lineage_of_rows(definition, steps[-1])
-    key = _key_fields(lineage, mark)
-    sent = [one for one in route if one in writes]
-    if not (key and sent and all(_delivers_changes(lineage, one, key) for one in sent)):
-        return None
-    return RowMark(mark.path, tuple(sorted(key)), any(map(_merges, route)))
+    return row_marks.find(definition, read, writes, _lineage_of_rows(definition, steps[-1]))
 
 
-def _key_fields(lineage: Lineage, write: StepNode) -> set[FieldPath]:
-    """Return the fields that name a write's record, or all that it uses if it declares none."""
-    sources = (write.record_key,) if write.record_key else write.writes.key_sources
-    origins = [
-        lineage.of_field(write, one) if isinstance(one, str) else lineage.of_setting(write, one)
-        for one in sources
-    ]
-    paths = (path for one in origins or [lineage.of_result(write)] for path in one.inputs)
-    return {path for path in paths if path[:1] != (PROPERTIES,)}
-
-
-def _delivers_changes(lineage: Lineage, write: StepNode, key: set[FieldPath]) -> bool:
-    """Return whether a changed row must reach a write again, unlike an invoice that was paid."""
-    if own := write.once_key or write.effect_key:
-        # A key with more than the row's own, such as its version, makes each change a record.
-        return key < lineage.of_setting(write, own).inputs
-    return write.writes.kind in _REPLACING and not write.writes.is_private
+def _child_around(definition: ProcessDefinition, step: StepNode) -> StepNode | None:
+    """Return the block that runs a step in a child execution."""
+    around = (one for one in definition.all_steps() if step_roles.is_inside(step.path, one))
+    return next((one for one in around if one.is_block and one.capabilities.spread), None)
 
 
 def _may_be_checked(definition: ProcessDefinition, step: StepNode) -> bool:

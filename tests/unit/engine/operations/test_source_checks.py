@@ -46,6 +46,7 @@ class Payments(Execution):
         self.down, self.back_at_ms = down, NOW_MS + minutes * MINUTE_MS
         self.loses_response, self.paid, self.reads = loses_response, [], 0
         self.read_failure = None
+        self.stamped = lambda rows: rows
 
     def facts(self):
         return replace(super().facts(), waits_for_targets=True, checks_rows=True)
@@ -69,6 +70,7 @@ class Payments(Execution):
             return RequestFailed(item.call, at_ms, 1, self.read_failure, sent=True)
         if step == "read":
             self.reads, rows = self.reads + 1, LATER if self.finishes else ROWS
+            rows = self.stamped(rows)
             values = ({"items": rows},) if item.step.is_over_http else tuple(rows)
         elif step == "pay":
             self.paid.append(item.request.target.rpartition("/")[2])
@@ -121,6 +123,36 @@ def test_a_total_has_only_the_confirmed_rows():
 def test_a_step_that_sends_the_whole_row_uses_every_field():
     whole = "{id: pay, type: http.request, connection: bank, method: POST, path: '/${id}'}"
     assert Payments(READ, TIMER, whole).outcome() == (["1"], [2, 3, 4])
+
+
+STAMPED_PAY = PAY.replace("cents: ", "at: '${at}', cents: ")
+
+
+@pytest.mark.parametrize(
+    ("columns", "stamps", "reads"),
+    [("*", "abc", 3), ("*, now() AS at", "abb", 2)],
+    ids=["evidence", "statement"],
+)
+def test_a_column_that_differs_in_each_read_sets_no_row_aside(columns, stamps, reads):
+    read = READ.replace("SELECT * FROM bills WHERE due", f"'SELECT {columns} FROM bills'")
+    execution = Payments(read, TIMER, STAMPED_PAY)
+    execution.stamped = lambda rows: [row | {"at": stamps[execution.reads - 1]} for row in rows]
+    assert (execution.outcome(), execution.reads) == (CHECKED, reads)
+
+
+@pytest.mark.parametrize(
+    "changes",
+    [
+        [{"at": "a"}, {"at": "b"}, {"at": "b"}],
+        [{"at": n, "cents": n, "note": n, "id": n} for n in (7, 8, 9)],
+    ],
+    ids=["once", "other rows"],
+)
+def test_a_change_of_every_row_sets_them_all_aside(changes):
+    execution = Payments(READ, TIMER, STAMPED_PAY)
+    execution.stamped = lambda rows: [row | changes[execution.reads - 1] for row in rows]
+    paid, set_aside = execution.outcome()
+    assert (paid, len(set_aside)) == ([], 4)
 
 
 def test_a_rejected_row_is_not_set_aside():

@@ -24,9 +24,12 @@ UPDATE = (
     "statement: 'UPDATE customers SET synced = true WHERE id = :id'}"
 )
 ADD = "{id: send, type: sql.insert, connection: crm, table: contacts, once_per: {contact: %s}}"
+COPY = SEND.replace("crm", "db")
 SOURCE = (
     "CREATE TABLE customers (id INTEGER PRIMARY KEY, name TEXT, synced BOOLEAN)",
     "INSERT INTO customers VALUES (1, 'a', false), (2, NULL, false), (3, 'c', false)",
+    f"CREATE VIEW pending AS {QUERY}",
+    "CREATE VIEW stamped AS SELECT *, random() AS sent_at FROM pending",
 )
 SENT = [(1, "new"), (2, None), (3, "c")]
 
@@ -57,6 +60,10 @@ def unmarked(shop):
     [
         ((READ, SEND, MARK), [1]),
         ((READ, SEND, UPDATE), [1]),
+        ((READ, COPY, MARK), [1]),
+        ((READ, COPY, UPDATE), [1]),
+        ((READ.replace(QUERY, "SELECT * FROM pending"), COPY, MARK), [1]),
+        ((READ, COPY, f"{{id: both, type: transaction, connection: db, steps: [{MARK}]}}"), [1]),
         ((READ.replace(QUERY, f"{QUERY} ORDER BY name LIMIT 2"), SEND, MARK), [1, 3]),
         ((READ, f"{{id: each, type: foreach, steps: [{SEND}, {MARK}]}}"), [1]),
         (
@@ -64,7 +71,7 @@ def unmarked(shop):
             [1, 2, 3],
         ),
     ],
-    ids=["upsert", "statement", "limit", "loop", "combined"],
+    ids=["upsert", "update", "copy", "copy-update", "view", "block", "limit", "loop", "combined"],
 )
 async def test_a_change_between_the_read_and_the_mark_arrives(shop, steps, left):
     change_during_delivery(shop)
@@ -75,6 +82,27 @@ async def test_a_change_between_the_read_and_the_mark_arrives(shop, steps, left)
     assert "stays unmarked" in await shop.timeline(name)
     await shop.run()
     assert (shop.rows("contacts"), unmarked(shop)) == (SENT, [])
+
+
+@pytest.mark.parametrize(
+    "query", ["SELECT *, random() AS sent_at FROM pending", "SELECT * FROM stamped"]
+)
+async def test_a_column_that_differs_in_each_read_is_no_change(shop, query):
+    change_during_delivery(shop)
+    shop.sql("ALTER TABLE contacts ADD sent_at INTEGER")
+    await shop.apply(READ.replace(QUERY, query), SEND, MARK, options="")
+    await shop.run()
+    assert unmarked(shop) == [1]
+    assert "stays unmarked" not in await shop.timeline(await shop.run())
+    assert ([row[:2] for row in shop.rows("contacts")], unmarked(shop)) == (SENT, [])
+
+
+async def test_a_change_of_every_row_is_still_a_change(shop):
+    change_during_delivery(shop)
+    shop.sql("DELETE FROM customers WHERE id > 1")
+    await shop.apply(READ, SEND, MARK, options="")
+    await shop.run()
+    assert unmarked(shop) == [1]
 
 
 @pytest.mark.parametrize(
