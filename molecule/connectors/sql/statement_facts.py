@@ -46,7 +46,8 @@ def written_tables(source: str) -> frozenset[str]:
     # SQL Server's UPDATE may name its table by an alias.
     aliases = {one.alias.casefold(): _name(one) for one in parsed[0].find_all(exp.Table)}
     writes = parsed[0].find_all(exp.Insert, exp.Update, exp.Delete, exp.Merge)
-    names = (_name(x) for one in writes if one.this for x in one.this.find_all(exp.Table))
+    targets = (one.this for one in writes if isinstance(one.this, exp.Expr))
+    names = (_name(table) for one in targets for table in one.find_all(exp.Table))
     return frozenset(aliases.get(name, name) for name in names if name)
 
 
@@ -81,7 +82,6 @@ def _name(table: exp.Table) -> str:
 def _parse(source: str) -> tuple[exp.Expr, str] | None:
     """Return the tree in the first dialect that fits, and that dialect."""
     from sqlglot import parse_one
-    from sqlglot.errors import SqlglotError
 
     for text in sql_tokens.readings(source):
         # The library logs a warning about any other statement.
@@ -90,6 +90,6 @@ def _parse(source: str) -> tuple[exp.Expr, str] | None:
         dialect = text.dialect.partition(" ")[0]
         try:
             return parse_one(source, read=dialect), dialect
-        except SqlglotError:
+        except Exception:  # noqa: BLE001, S112 - a stored version must open whatever its SQL is
             continue
     return None

@@ -10,6 +10,7 @@ from molecule.definition.analysis.record_safety import (
     own_source,
     record_risks,
     row_checks,
+    row_marks,
     shared_keys,
 )
 from molecule.definition.process.accepted_warnings import Question
@@ -41,11 +42,7 @@ def warn(definition: ProcessDefinition, findings: Findings) -> None:
             findings.warnings += question.about(definition, step)
     if unchecked := row_checks.unchecked_mark(definition):
         mark, reason = unchecked
-        what = f"{reason}, so this step may mark a row whose latest change was never sent"
-        hint = "mark a row only if it still has the values that were sent, or read with a `cursor`"
-        intent = "no row changes during its delivery, or this step already rules that out"
-        question = Question(WarningCode.STALE_RECORD, what, hint, intent)
-        findings.warnings += question.about(definition, mark)
+        findings.warnings += row_marks.question(reason).about(definition, mark)
     relevant = [x for x in steps if record_risks.is_request(x) or x.capabilities.offers_choice]
     source = own_source.find(definition) if relevant else None
     for step in relevant:

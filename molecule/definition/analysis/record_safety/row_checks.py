@@ -242,7 +242,7 @@ def _find_mark(definition: ProcessDefinition, steps: tuple[StepNode, ...]) -> ro
     if read.capabilities.handles_files or all(x.connection != read.connection for x in writes):
         return None
     source = own_source.find(definition)
-    if source is None or source.step != read.path or not source.is_polled:
+    if source is None or source.step != read.path or not row_marks.may_rely_on(definition, source):
         return None
     return row_marks.find(definition, read, writes, _lineage_of_rows(definition, steps[-1]))
 

@@ -10,9 +10,12 @@ from molecule.definition.analysis import exclusive_conditions, step_roles
 from molecule.definition.analysis.lineage import Lineage
 from molecule.definition.analysis.origins import PROPERTIES, Origin
 from molecule.definition.analysis.record_safety import own_source
+from molecule.definition.process.accepted_warnings import Question
 from molecule.definition.process.model import ProcessDefinition, StepNode
+from molecule.definition.syntax.warning_codes import WarningCode
 from molecule.expression.field_paths import FieldPath
 from molecule.model.effect import WriteKind
+from molecule.model.runtime.versions.source_profile import SourceProfile
 
 _REPLACING: Final = (WriteKind.OVERWRITE, WriteKind.DELETE, WriteKind.REPLACE)
 
@@ -37,13 +40,27 @@ class Mark(NamedTuple):
     """Whether the write names its row by all the fields that were sent."""
 
 
+def may_rely_on(definition: ProcessDefinition, source: SourceProfile) -> bool:
+    """Return whether a process is a poll for which only a mark keeps a row from coming again."""
+    # A cursor, `diff` or `dedup` decides by itself whether a changed row comes again.
+    has_progress = any(map(step_roles.saves_progress, definition.all_steps()))
+    return source.is_polled and not (has_progress or definition.progress.bookmarks)
+
+
+def question(reason: str) -> Question:
+    """Return the refusal of a mark that nothing checks."""
+    return Question(
+        WarningCode.STALE_RECORD,
+        f"{reason}, so this step may mark a row whose latest change was never sent",
+        "mark a row only if it still has the values that were sent, or read with a `cursor`",
+        "no row changes during its delivery, or this step already rules that out",
+    )
+
+
 def find(
     definition: ProcessDefinition, read: StepNode, steps: Sequence[StepNode], lineage: Lineage
 ) -> Mark | None:
     """Return the mark among `steps`, which are those that send the rows of a polled read."""
-    # A cursor, `diff` or `dedup` decides by itself whether a changed row comes again.
-    if definition.progress.bookmarks or any(map(step_roles.saves_progress, definition.all_steps())):
-        return None
     pairs = [
         (write, step)
         for step in steps
@@ -61,13 +78,13 @@ def find(
         ]
 
     def sent(write: StepNode) -> list[StepNode]:
-        return [one for one in earlier(write) if not _share_table(one, write)]
+        return [one for one in earlier(write) if not share_table(one, write)]
 
     own = [x for x in writes if x.connection == read.connection and own_source.may_mark(x)]
     candidates = list(filter(sent, own))
     # A view or an API does not show which write reaches the rows.
     choices = (
-        *(one for one in candidates if _share_table(read, one)),
+        *(one for one in candidates if share_table(read, one)),
         *(one for one in candidates if one is writes[-1] and _sets_flag(lineage, one)),
         *(one for one in candidates if any(x.connection != read.connection for x in sent(one))),
     )
@@ -81,25 +98,40 @@ def find(
     step = owners[mark.path]
     done = (one for one in earlier(mark) if owners[one.path] is not step)
     changer = next((one for one in done if _may_change(one, read, mark)), None)
-    used = {path for one in sent(mark) for path in _fields(lineage.of_result(one))}
-    return Mark(mark, step, key, changer, used <= key)
+    return Mark(mark, step, key, changer, compares_sent(lineage, mark, sent(mark)))
 
 
-def _tables(step: StepNode) -> frozenset[str]:
+def compares_sent(lineage: Lineage, mark: StepNode, sent: Sequence[StepNode]) -> bool:
+    """Return whether a mark names its row by all the fields that these writes have sent."""
+    key = _key_fields(lineage, mark)
+    return all(_fields(lineage.of_result(one)) <= key for one in sent)
+
+
+def replaces_record(write: StepNode) -> bool:
+    """Return whether each delivery of a row replaces the previous one at this write's target."""
+    is_single = write.once_key or write.effect_key
+    return write.writes.kind in _REPLACING and not (is_single or write.writes.is_private)
+
+
+def tables_of(step: StepNode) -> frozenset[str]:
+    """Return the tables that a read or a write names, or none if unknown."""
     if isinstance(step.component, _NamesTables):
         return step.component.named_tables()
     return frozenset(step.writes.targets)
 
 
-def _share_table(first: StepNode, second: StepNode) -> bool:
-    return first.connection == second.connection and not _tables(first).isdisjoint(_tables(second))
+def share_table(first: StepNode, second: StepNode) -> bool:
+    """Return whether two steps evidently name the same table."""
+    return first.connection == second.connection and not tables_of(first).isdisjoint(
+        tables_of(second)
+    )
 
 
 def _may_change(write: StepNode, read: StepNode, mark: StepNode) -> bool:
     if write.connection != read.connection:
         return False
-    is_known = bool(_tables(write) and _tables(read))
-    return not is_known or _share_table(write, read) or _share_table(write, mark)
+    is_known = bool(tables_of(write) and tables_of(read))
+    return not is_known or share_table(write, read) or share_table(write, mark)
 
 
 def _sets_flag(lineage: Lineage, write: StepNode) -> bool:
@@ -128,4 +160,4 @@ def _delivers_changes(lineage: Lineage, write: StepNode, key: set[FieldPath]) ->
     if own := write.once_key or write.effect_key:
         # A key with more than the row's own, such as its version, makes each change a record.
         return key < lineage.of_setting(write, own).inputs
-    return write.writes.kind in _REPLACING and not write.writes.is_private
+    return replaces_record(write)

@@ -42,10 +42,11 @@ def together(*steps):
     return {"id": "both", "type": "transaction", "connection": "db", "steps": steps}
 
 
-def outcome(steps):
+def outcome(steps, child=None):
     """Return the step before which the read is repeated, and the reasons of the refusals."""
     job = {"molecule": 2, "process": "job", "trigger": {"type": "manual"}, "steps": steps}
-    files = {path: text.encode() for path, text in repository([job], CONNECTIONS).items()}
+    processes = [job, *([job | {"process": "child", "steps": child}] if child else [])]
+    files = {path: text.encode() for path, text in repository(processes, CONNECTIONS).items()}
     faults = lint(files, REGISTRY, Limits()).faults
     assert all("`accept_warnings: [stale_record]`" in one.hint for one in faults), faults
     text = files["processes/job.yaml"]
@@ -88,6 +89,27 @@ def test_a_process_deploys_if_its_mark_is_checked_or_needs_no_check(steps, check
 )
 def test_a_mark_that_cannot_be_checked_is_refused(steps, refusal):
     assert outcome(steps) == ([], [refusal])
+
+
+DISPATCH = {"id": "sub", "type": "dispatch", "process": "child", "effect_key": "[id, name]"}
+
+
+@pytest.mark.parametrize(
+    ("steps", "child", "is_refused"),
+    [
+        ([READ, DISPATCH], [SEND, MARK], True),
+        ([READ, SEND, DISPATCH], [MARK], True),
+        ([READ, DISPATCH], [SEND, IF_SAME], False),
+        ([READ, DISPATCH], [SEND, ACCEPTED], False),
+        ([READ, DISPATCH], [ADD, MARK], False),
+        ([READ, DISPATCH], [MARK], False),
+        ([READ, DISPATCH], [SEND, COPY | {"id": "more"}], False),
+        ([DISPATCH], [SEND, MARK], False),
+    ],
+)
+def test_a_mark_in_a_dispatched_process_is_refused(steps, child, is_refused):
+    refusal = "mark: a child execution cannot repeat the read of job"
+    assert outcome(steps, child) == ([], [refusal] * is_refused)
 
 
 @pytest.mark.parametrize(
