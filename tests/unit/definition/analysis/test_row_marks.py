@@ -1,5 +1,7 @@
 """A poll's mark is checked by a new read, or else its deployment is refused."""
 
+import json
+
 import pytest
 
 from molecule.config import Limits
@@ -146,3 +148,11 @@ def test_a_column_is_volatile_only_if_it_holds_no_stored_data(value, is_volatile
 )
 def test_the_written_tables_of_a_statement(statement, tables):
     assert statement_facts.written_tables(statement) == tables
+
+
+def test_a_volatile_column_raises_no_new_question():
+    read = READ | {"statement": "SELECT id, name, now() AS at FROM customers"}
+    ask = {"id": "ask", "type": "approval", "ask_once_per": {"contact": "id"}, "show": {"id": "id"}}
+    job = {"molecule": 2, "process": "job", "steps": [read, ask, ADD]}
+    parsed = parse_process(json.dumps(job).encode(), "job.yaml", REGISTRY, Limits())
+    assert parsed.definition.approved_fields["ask"].varying == {"at", "AT"}
