@@ -224,7 +224,7 @@ def _starts_probe(run: Run, check: RowCheck, source: SourceRows, current: Docume
         return False
     probe = volatile_fields.suspect(_sample(run, stored), _sample(run, current))
     # With other keys these are other rows, and a request may lease yet more of them.
-    if not probe.fields or not probe.fields.isdisjoint(check.mark.key if check.mark else ()):
+    if not probe.fields or (check.mark and probe.fields.issuperset(check.mark.key)):
         return False
     source.probe, source.tries = probe, {}
     _start_read(run, check, source)
@@ -280,8 +280,9 @@ def _start_read(run: Run, check: RowCheck, source: SourceRows) -> Effects:
 def _compare(run: Run, check: RowCheck, source: SourceRows, current: DocumentList) -> None:
     """Note the stored rows that have no equal among the current ones."""
     fields = row_checks.used_fields(run.process.definition, check.steps[-1])
-    stored, key = source.rows or DocumentList(), check.mark.key if check.mark else ()
+    stored = source.rows or DocumentList()
     ignored = source.volatile | {(name,) for name in row_checks.volatile_columns(check.steps[0])}
+    key = [path for path in check.mark.key if path not in ignored] if check.mark else []
 
     def content_of(row: Document) -> bytes:
         if ignored:

@@ -88,9 +88,10 @@ async def test_a_change_between_the_read_and_the_mark_arrives(shop, steps, left)
     "query", ["SELECT *, random() AS sent_at FROM pending", "SELECT * FROM stamped"]
 )
 async def test_a_column_that_differs_in_each_read_is_no_change(shop, query):
+    mark = UPDATE.replace("{id: id}", "{id: id, at: sent_at}").replace("true", ":at IS NOT NULL")
     change_during_delivery(shop)
     shop.sql("ALTER TABLE contacts ADD sent_at INTEGER")
-    await shop.apply(READ.replace(QUERY, query), SEND, MARK, options="")
+    await shop.apply(READ.replace(QUERY, query), SEND, mark, options="")
     await shop.run()
     assert unmarked(shop) == [1]
     assert "stays unmarked" not in await shop.timeline(await shop.run())
