@@ -24,6 +24,9 @@ test("a designer builds, tests, deploys and runs a process without YAML", async 
 }) => {
   const [name, environment] = [unique("send-contact"), "sandbox"];
   const contact = { first_name: "Ada", mail_address: "ada@example.com" };
+  const { hostname, port } = new URL(showcase.targets);
+  const grant = { hosts: [hostname], ports: [port] };
+  await api("POST", `/environments/${environment}/outbound/allow`, grant);
   await open("designer", "/processes");
   await button(page, "New process").click();
   await field(page, "Name").fill(name);

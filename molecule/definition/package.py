@@ -92,6 +92,8 @@ class Deployed:
     settings: bytes
     """Empty if the environment does not exist yet."""
     files: Mapping[str, bytes]
+    grants: bytes = b""
+    """The encoded grants to which a draft is held. Empty for an administrator's."""
 
 
 def build(

@@ -46,7 +46,7 @@ NO_ENTRIES: Final = Entries()
 
 @app.command
 def show(environment: EnvironmentName, *, shared: CommonOptions = SHARED) -> None:
-    """Show an environment's allow list."""
+    """Show an environment's allow list and grants."""
     shared.request_and_print(routes.GET_ALLOW_LIST.request("show the allow list", environment))
 
 
@@ -63,7 +63,7 @@ def set_(
 def allow(
     environment: EnvironmentName, *, entries: Entries = NO_ENTRIES, shared: CommonOptions = SHARED
 ) -> None:
-    """Add entries to an environment's allow list."""
+    """Add entries to an environment's allow list or, without one, to its grants."""
     shared.request_and_print(
         routes.EXTEND_ALLOW_LIST.request("extend the allow list", environment, body=asdict(entries))
     )
@@ -71,5 +71,5 @@ def allow(
 
 @app.command
 def clear(environment: EnvironmentName, *, shared: CommonOptions = SHARED) -> None:
-    """Remove an environment's allow list, so that everything is allowed."""
+    """Remove an environment's allow list, and every grant that it does not use."""
     shared.request_and_print(routes.CLEAR_ALLOW_LIST.request("clear the allow list", environment))

@@ -45,6 +45,7 @@ def encrypted_for_workers(
         version=state.credentials_version,
         outbound=outbound_views.stored_list(state, environment),
         bindings=outbound_views.encoded_bindings(state, environment),
+        grants=outbound_views.encoded_grants(state, environment),
         credentials=[
             w.SealedCredential(
                 environment=environment,

@@ -1,19 +1,35 @@
-"""Build the views of outbound allow lists and credential bindings that workers receive."""
+"""Build the views of outbound allow lists, grants and credential bindings that workers receive."""
 
 import orjson
 
 from molecule.cluster.state.cluster_state import ClusterState, Node
 from molecule.model.hybrid.link_call_types import HUB
-from molecule.model.settings import credential_bindings
+from molecule.model.settings import credential_bindings, outbound_grants
 from molecule.model.settings.credential_bindings import BindingPolicy, StoredBindings
+from molecule.model.settings.outbound_grants import RECORDED, Grant, Grants
 from molecule.model.settings.outbound_list import RECORD_KIND
 from molecule.wire.v1 import worker_pb2 as w
 
 
 def stored_list(state: ClusterState, environment: str) -> bytes:
-    """Return the environment's encoded list, or empty bytes if it is unrestricted."""
+    """Return the environment's encoded list, or empty bytes if it has none."""
     record = state.access.get(RECORD_KIND, environment)
     return b"" if record is None else record.value
+
+
+def stored_grants(state: ClusterState, environment: str) -> set[Grant]:
+    """Return the environment's stored grants."""
+    return {
+        Grant(**orjson.loads(record.value))
+        for name, record in state.access.kinds.get(outbound_grants.RECORD_KIND, {}).items()
+        if name.rpartition("/")[0] == environment
+    }
+
+
+def encoded_grants(state: ClusterState, environment: str) -> bytes:
+    """Return the environment's encoded `Grants`, or empty bytes if they are not stored yet."""
+    stored = stored_grants(state, environment)
+    return Grants(stored).encode() if RECORDED in stored else b""
 
 
 def binding_policy(state: ClusterState, environment: str) -> BindingPolicy:

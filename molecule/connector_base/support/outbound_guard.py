@@ -1,4 +1,4 @@
-"""Enforce the outbound allow list and credential bindings when a connection is used."""
+"""Enforce the outbound allow list, the grants and credential bindings when a connection is used."""
 
 import asyncio
 import contextlib
@@ -6,17 +6,23 @@ import os
 import socket
 from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import replace
+from pathlib import Path
+from typing import Final
 
 import structlog
 
 from molecule.connector_base.support.tcp_keepalive import enable_keepalive
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
-from molecule.model.settings import credential_bindings, outbound_list
+from molecule.model.settings import credential_bindings, outbound_grants, outbound_list
 from molecule.model.settings.credential_bindings import BindingPolicy
+from molecule.model.settings.outbound_grants import Grant, Grants
 from molecule.model.settings.outbound_list import Destination, OutboundList, Refusal
 
 _log = structlog.get_logger(__name__)
+
+_HTTP_PORT: Final = 80
+_HTTPS_PORT: Final = 443
 
 
 class OutboundGuard:
@@ -25,8 +31,10 @@ class OutboundGuard:
     def __init__(self, environment: str = "", allowed: OutboundList | None = None) -> None:
         self._environment = environment
         self.allowed = allowed
-        """The list, or None if the environment is unrestricted."""
+        """The list, or None if the environment has none."""
         self.bindings: BindingPolicy | None = None
+        self.granted: Grants | None = None
+        """What applies where there is no list or binding. None outside a cluster."""
         self._version = 0
 
     def update(self, version: int, stored: bytes, bindings: bytes = b"") -> None:
@@ -51,6 +59,47 @@ class OutboundGuard:
             destination = replace(destination, name=os.path.realpath(destination.name))
             allowed = OutboundList(file_roots=tuple(map(os.path.realpath, allowed.file_roots)))
         self._raise(allowed.refusal(destination))
+
+    def check_granted(self, destination: Destination, credential: str = "") -> None:
+        """Raise a permanent `StepError` unless the destination is granted, or a list decides.
+
+        With `credential`, check that it may go there. For a file, this may block.
+        """
+        granted = self.granted
+        if granted is None:
+            return
+        if credential:
+            is_bound = self.bindings is not None and self.bindings.binding(credential) is not None
+            is_granted = is_bound or granted.may_send(credential, destination)
+        elif self.allowed is not None:
+            is_granted = True
+        elif destination.kind == "file" and Grant.of(destination) not in granted.all:
+            path = Path(os.path.realpath(destination.name))
+            is_granted = any(path.is_relative_to(os.path.realpath(p)) for p in granted.paths())
+        else:
+            is_granted = granted.covers(destination)
+        if not is_granted:
+            raise StepError(
+                outbound_grants.refusal(self._environment, destination, credential),
+                error_class=ErrorClass.PERMANENT,
+                error_code=(credential_bindings if credential else outbound_list).ERROR_CODE,
+            )
+
+    def check_computed(self, host: str, port: int, addresses: Iterable[str] = ()) -> None:
+        """Raise a permanent `StepError` if a URL leads to an internal address that is not granted.
+
+        `addresses` are those to which the name resolves, once they are known.
+        """
+        granted, destination = self.granted, Destination("host", host, port)
+        if granted is None or self.allowed is not None or granted.covers(destination):
+            return
+        if port == _HTTPS_PORT and granted.covers(replace(destination, port=_HTTP_PORT)):
+            return  # A server may redirect to HTTPS.
+        for text in (host, *addresses):
+            address = outbound_list.parse_address(text)
+            is_internal = address is not None and outbound_list.classify(address) != "public"
+            if is_internal and not granted.covers(replace(destination, name=text)):
+                self.check_granted(destination)
 
     def check_credential(self, reference: str, destination: Destination) -> None:
         """Raise a permanent `StepError` if the secret is bound to other destinations."""

@@ -6,6 +6,7 @@ Invariant: no message contains a proxy's password.
 """
 
 import base64
+import contextlib
 import ipaddress
 import re
 import socket
@@ -154,7 +155,7 @@ class Proxies:
         """Return an aiohttp connector that connects only to addresses that it has checked."""
         import aiohttp
 
-        guard = self._guard
+        guard, of_node = self._guard, self._node_proxies()
 
         class CheckedResolver(aiohttp.ThreadedResolver):
             async def resolve(
@@ -162,11 +163,23 @@ class Proxies:
             ) -> Any:
                 found = await super().resolve(host, port, family)
                 guard.check_resolved(host, (entry["host"] for entry in found))
+                if (host, port) not in of_node:
+                    guard.check_computed(host, port, (entry["host"] for entry in found))
                 return found
 
         return (pool_class or aiohttp.TCPConnector)(
             ssl=tls_context, resolver=CheckedResolver(), socket_factory=keepalive_socket, **options
         )
+
+    def _node_proxies(self) -> set[tuple[str | None, int | None]]:
+        """Return the hosts and ports in the node's variables, which need no grant."""
+        from yarl import URL
+
+        urls = []
+        for scheme in self._variables.keys() & {"http", "https"}:
+            with contextlib.suppress(ValueError):  # `select` reports it.
+                urls.append(URL(Proxy.parse(self._variables[scheme].strip()).url))
+        return {(url.raw_host, url.port) for url in urls}
 
     def session_options(self) -> dict[str, Any]:
         """Return the arguments that make an aiohttp session use these proxies.
@@ -182,6 +195,7 @@ class Proxies:
 
         class ProxiedRequest(aiohttp.ClientRequest):
             def __init__(self, method: str, url: URL, **options: Any) -> None:
+                guard.check_computed(url.raw_host or "", url.port or 0)
                 proxy = select(url)
                 for hop in (url, URL(proxy.url)) if proxy else (url,):
                     self.check_hop(hop)

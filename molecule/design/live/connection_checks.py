@@ -144,11 +144,11 @@ async def redeem_code(task: TaskInput, connections: DraftConnections) -> dict[st
     name, environment = task.arguments["connection"], connections.environment
     connection, credentials = await connections.resolve(name), connections.credentials
     try:
-        await outbound_check.require(credentials.outbound(environment), connection)
+        await outbound_check.require(connections.guard, connection)
         await credentials.load(environment, connection.credentials)
         token = await authorization_code.redeem(
             connection.config,
-            credentials.resolver(environment, name),
+            credentials.resolver(environment, name, connections.guard),
             code=task.arguments["code"],
             verifier=task.arguments["verifier"],
             redirect_uri=task.arguments["redirect_uri"],

@@ -5,12 +5,15 @@ Invariant: a client belongs to one request and to the worker's event loop, and i
 
 import asyncio
 import contextlib
+import copy
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from dataclasses import dataclass, field, replace
+from functools import cached_property
 from typing import Any, Final
 
 from molecule.component.contract import CallContext, Reply
 from molecule.component.spec import ConnectorSpec
+from molecule.connector_base.support.outbound_guard import OutboundGuard
 from molecule.definition import package
 from molecule.definition.resources.build_results import Connection
 from molecule.design.task_input import TaskInput
@@ -19,6 +22,7 @@ from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import PerformRequest
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import InvalidInput, MoleculeError, StepError
+from molecule.model.settings.outbound_grants import Grants
 from molecule.worker.runtime import library_loader
 from molecule.worker.security import outbound_check
 from molecule.worker.security.credential_store import Credentials
@@ -52,6 +56,13 @@ class DraftConnections:
         self._clients: dict[str, Any] = {}
         self._is_closed = False
 
+    @cached_property
+    def guard(self) -> OutboundGuard:
+        """The environment's guard, with the grants to which this caller is held."""
+        guard = copy.copy(self.credentials.outbound(self.environment))
+        guard.granted = Grants.decode(self._deployed.grants)
+        return guard
+
     async def resolve(self, name: str) -> Connection:
         """Return a connection with its settings. Raises `InvalidInput` if they have errors."""
         if name not in self._resolved:
@@ -65,11 +76,13 @@ class DraftConnections:
     async def new_client(self, name: str) -> Any:
         """Return an unopened client, if the allow list admits it. The caller must close it."""
         connection, credentials = await self.resolve(name), self._services.credentials
-        await outbound_check.require(credentials.outbound(self.environment), connection)
+        await outbound_check.require(self.guard, connection)
         if isinstance(spec := connection.connector.spec, ConnectorSpec):
             await library_loader.load(spec.libraries)
         await credentials.load(self.environment, connection.credentials)
-        return connection.client(credentials.client_resolver(self.environment, connection))
+        return connection.client(
+            credentials.client_resolver(self.environment, connection, self.guard)
+        )
 
     async def client(self, name: str) -> Any:
         """Return the open client of a connection. Pass any exception to `failure`."""

@@ -344,7 +344,7 @@ GET_OUTBOUND = ReadOperation(
     query=(FRESH,),
     route=Route(
         "GET /environments/{environment}/outbound",
-        "Show an environment's outbound allow list.",
+        "Show an environment's outbound allow list and grants.",
         name="show_outbound",
         returns=OutboundShape,
         client_name="GET_ALLOW_LIST",
@@ -380,7 +380,7 @@ ALLOW_OUTBOUND = ActionOperation(
     ),
     route=Route(
         "POST /environments/{environment}/outbound/allow",
-        "Add entries to an environment's list.",
+        "Add entries to an environment's list or, without one, to its grants.",
         body=JsonBody("OutboundBody"),
         returns=OutboundShape,
         client_name="EXTEND_ALLOW_LIST",
@@ -398,7 +398,7 @@ CLEAR_OUTBOUND = ActionOperation(
     ),
     route=Route(
         "DELETE /environments/{environment}/outbound",
-        "Remove an environment's list, so that everything is allowed.",
+        "Remove an environment's list, and every grant that it does not use.",
         returns=OutboundShape,
         client_name="CLEAR_ALLOW_LIST",
     ),

@@ -96,7 +96,7 @@ class BindingPolicy:
         The message omits the allowed destinations, because a site sends it to its hub.
         """
         binding = self.binding(reference)
-        if binding is None or any(_matches(each, destination) for each in binding.destinations):
+        if binding is None or any(matches(each, destination) for each in binding.destinations):
             return ""
         entry = entry_of(destination)
         place = "" if self.stored.in_use is None else " at the site"
@@ -143,7 +143,13 @@ def parse_entry(text: str) -> str:
     )
 
 
-def _matches(entry: str, destination: Destination) -> bool:
+def is_exact(entry: str) -> bool:
+    """Return whether an entry names one host and one port."""
+    return _EXACT.fullmatch(entry) is not None
+
+
+def matches(entry: str, destination: Destination) -> bool:
+    """Return whether an entry allows a destination."""
     if entry == entry_of(destination):
         return True
     allowed = _as_list(entry)

@@ -7,6 +7,7 @@ from typing import Final, Literal
 from molecule.access.grants import Resource
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.model.naming.ids import ProcessName
+from molecule.model.settings.outbound_grants import Grant
 from molecule.node.access.record_store import RecordKind
 from molecule.wire.v1 import commands_pb2 as c
 
@@ -76,6 +77,8 @@ class ChangeSet:
     """The counts of the latest replay, if the environment required one."""
     replay_acceptance: str = ""
     replay_accepted_by: str = ""
+    grants: tuple[Grant, ...] = ()
+    """What an open request would newly reach. Only an administrator can then approve it."""
 
 
 CHANGE_SETS: Final = RecordKind("change_set", ChangeSet)

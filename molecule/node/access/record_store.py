@@ -103,15 +103,21 @@ class RecordStore:
         return cached[2]
 
     async def commit(
-        self, actor: Actor, changes: Sequence[c.AccessChange], *, within_s: float
+        self,
+        actor: Actor,
+        changes: Sequence[c.AccessChange],
+        *,
+        within_s: float,
+        is_repeatable: bool = False,
     ) -> None:
         """Apply all changes or none. Raises `Conflict` if an expected version is outdated.
 
-        This node's replica may lag behind afterwards.
+        This node's replica may lag behind afterwards. With `is_repeatable`, the changes are sent
+        again after an unknown outcome.
         """
         change = c.ChangeAccess(changes=changes, actor=protobuf_conversion.actor_to_wire(actor))
         command = c.Command(version=1, change_access=change)
         result = await self._forwarder.propose_with_retry(
-            [command], within_s=within_s, repeat_unknown=False
+            [command], within_s=within_s, repeat_unknown=is_repeatable
         )
         rejections.require_applied(result)

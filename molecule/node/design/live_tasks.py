@@ -5,7 +5,7 @@ A draft can name any address, file and credential, so such a task is as powerful
 Invariant: a task runs only for a caller who could deploy the same files to the environment now.
 """
 
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from typing import Any, Final
 
 from molecule.access import policy
@@ -28,6 +28,8 @@ from molecule.node.access.payloads.payload_guard import READ_PAYLOADS
 from molecule.node.design.worker_tasks import WorkerTasks
 from molecule.node.operation_handlers import ActionCall, View, handles_action
 from molecule.node.queries.deployed.deployed_files import DeployedFiles
+from molecule.node.tenants import grant_store
+from molecule.node.tenants.grant_store import GrantStore
 from molecule.wire.v1 import worker_pb2 as w
 
 _SHARED_FOLDERS: Final = ("connections/", "connectors/", "environments/")
@@ -36,10 +38,8 @@ _SHARED_FOLDERS: Final = ("connections/", "connectors/", "environments/")
 class LiveTasks:
     """Runs steps and reads triggers of drafts, and lets other handlers use their connections."""
 
-    def __init__(
-        self, tasks: WorkerTasks, deployed: DeployedFiles, state: Callable[[], ClusterState]
-    ) -> None:
-        self._tasks, self._deployed, self._state = tasks, deployed, state
+    def __init__(self, tasks: WorkerTasks, deployed: DeployedFiles, grants: GrantStore) -> None:
+        self._tasks, self._deployed, self._grants = tasks, deployed, grants
 
     @handles_action(design.RUN_STEP)
     @handles_action(design.READ_TRIGGER)
@@ -92,7 +92,7 @@ class LiveTasks:
         self, actor: Actor, environment: str, files: Mapping[str, bytes], *, process: str
     ) -> w.Deployed:
         """Make the checks of a deployment, and return what the files are laid over."""
-        state = self._state()
+        state = self._grants.state()
         site_attachment_records.require_unmanaged(state, actor, environment)
         if not state.runs_here(environment):
             raise Conflict(
@@ -101,6 +101,8 @@ class LiveTasks:
             )
         require_unguarded(state, environment)
         deployed = await self._deployed.under(actor, environment, files)
+        if not grant_store.may_grant(actor):
+            deployed.grants = (await self._grants.current(environment)).encode()
         if apply_checks.may_change_everything(actor, environment):
             return deployed
         built = await self._tasks.build(files, deployed)

@@ -7,8 +7,10 @@ from molecule.access import policy
 from molecule.access.grants import Resource
 from molecule.cluster.rules.data import version_numbers
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.model.encoding import unified_diff
 from molecule.model.operations import promotions
 from molecule.model.operations.deployments import EXPORT_FILES
+from molecule.model.operations.environments import GET_OUTBOUND
 from molecule.node.access import promotion_records
 from molecule.node.access.promotion_records import OPEN, ChangeSet
 from molecule.node.access.request_guard import current_caller
@@ -53,7 +55,7 @@ class ChangeSetQueries:
         if not visible:
             policy.require(current_caller(), permission, Resource(change.content.environment))
         parts = [await promotion_diffs.of_process(state, self._sources, item) for item in visible]
-        diff = await self._settings_diff(change) + "".join(parts)
+        diff = _grants_diff(change) + await self._settings_diff(change) + "".join(parts)
         return {**summary(state, change, visible), "diff": diff}
 
     async def _settings_diff(self, change: ChangeSet) -> str:
@@ -76,6 +78,15 @@ class ChangeSetQueries:
             or policy.allows(current_caller(), permission, Resource(change.content.environment))
         ]
         return {"items": items, "next": None}
+
+
+def _grants_diff(change: ChangeSet) -> str:
+    """Show what an approval would grant, to a caller who may see the environment's grants."""
+    environment = change.content.environment
+    if not policy.allows(current_caller(), GET_OUTBOUND.permission, Resource(environment)):
+        return ""
+    text = "".join(f"{grant.label}\n" for grant in change.grants)
+    return unified_diff.of_files({}, {"new-grants": text} if text else {})
 
 
 def _visible_processes(change: ChangeSet, permission: str) -> list[promotion_records.ProcessChange]:

@@ -71,9 +71,9 @@ class ChangeSetStore:
         """Store a pending request, or return the author's open request for the same content."""
         environment = change.content.environment
         waiting = [other for other in self.all(environment) if other.status in OPEN]
-        identity = (change.content, change.person, change.checks)
+        identity = (change.content, change.person, change.checks, change.grants)
         for other in waiting:
-            if (other.content, other.person, other.checks) == identity:
+            if (other.content, other.person, other.checks, other.grants) == identity:
                 return other
         if len(waiting) >= _OPEN_MAX:
             raise Conflict(
@@ -107,7 +107,7 @@ class ChangeSetStore:
         self, actor: Actor, change: ChangeSet, *, index: int, within_s: float
     ) -> ChangeSet:
         """Record a committed deployment, and the approval and checks of its versions."""
-        change = replace(change, status="deployed", index=index)
+        change = replace(change, status="deployed", index=index, grants=())
         environment, entries = change.content.environment, _split(change)
         writes: list[c.AccessChange] = [CHANGE_SETS.put(entry.id, entry) for entry in entries]
         writes.append(_SETTINGS.delete(change.id))

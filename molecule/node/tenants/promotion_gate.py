@@ -1,4 +1,4 @@
-"""Hold every deployment to its environment's promotion rule, and record it in the history.
+"""Hold every deployment to its environment's grants and promotion rule, and record it.
 
 Invariant: `apply`, `promote`, `rollback` and `delete` commit only inside `PromotionGate.deploy`.
 """
@@ -25,8 +25,9 @@ from molecule.node.queries.deployed.source_files import SourceQueries
 from molecule.node.replication import rejections
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.replication.proposer import GroupResult
-from molecule.node.tenants import promotion_diffs, shared_names, strict_environments
+from molecule.node.tenants import grant_store, promotion_diffs, shared_names, strict_environments
 from molecule.node.tenants.change_set_store import ChangeSetStore, new_id
+from molecule.node.tenants.grant_store import Additions, GrantStore
 from molecule.node.tenants.promotion_checks import VersionChecker
 from molecule.node.tenants.replay_findings import ReplayCheck
 from molecule.wire.v1 import commands_pb2 as c
@@ -68,8 +69,10 @@ class PromotionGate:
         state: Callable[[], ClusterState],
         replay: ReplayCheck,
         moves: MovePlanner,
+        grants: GrantStore,
         limits: Limits,
     ) -> None:
+        self.grants = grants
         self.moves = moves
         self._replay = replay
         self._store = store
@@ -106,7 +109,12 @@ class PromotionGate:
             needs_approval = needs_approval or is_held
         else:
             change = await self._require_replay(proposal, change)
-        if needs_approval:
+        additions = await self._additions(proposal, content)
+        if additions.needs_administrator:
+            change = replace(change, grants=additions.grants)
+        elif additions.has_connections:
+            await self.grants.add(proposal.actor, environment, additions.grants, within_s=within_s)
+        if needs_approval or additions.needs_administrator:
             await self._request_approval(proposal, change, within_s=within_s)
         await self.moves.hold_moved_triggers(
             proposal.actor,
@@ -131,6 +139,22 @@ class PromotionGate:
             return False
         await self._check(proposal, content, rule)
         return rule.approval
+
+    async def ungranted(self, proposal: Proposal) -> str:
+        """Name what the proposal would reach only after an administrator's approval."""
+        if grant_store.may_grant(proposal.actor):
+            return ""
+        content = promotion_records.content_of(
+            self._state(), proposal.environment, proposal.commands
+        )
+        additions = await self._additions(proposal, content)
+        return grant_store.describe(additions.grants) if additions.needs_administrator else ""
+
+    async def _additions(self, proposal: Proposal, content: Content) -> Additions:
+        packages = [await self._package(proposal, item) for item in content.new_versions]
+        return await self.grants.additions(
+            proposal.actor, content, packages, proposal.settings, proposal.files
+        )
 
     async def _require_accepted_warnings(self, proposal: Proposal, content: Content) -> None:
         environment, versions = content.environment, content.new_versions
@@ -237,9 +261,13 @@ class PromotionGate:
         request = await self._store.request(
             proposal.actor, change, proposal.settings, within_s=within_s
         )
+        approver, cause = f"a user other than {request.person}", ""
+        if request.grants:
+            approver = "an administrator"
+            cause = f"; it would newly reach {grant_store.describe(request.grants)}"
         raise ApprovalRequired(
-            f"nothing is deployed yet: promotion {request.id} is pending until a user other than "
-            f"{request.person} runs `molecule promotion approve {request.id}`",
+            f"nothing is deployed yet: promotion {request.id} is pending until {approver} runs "
+            f"`molecule promotion approve {request.id}`{cause}",
             promotion=request.id,
         )
 

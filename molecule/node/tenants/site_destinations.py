@@ -146,6 +146,18 @@ class SiteDestinations:
         credentials = chain.from_iterable(each.credentials for each in every)
         return Uses(tuple(dict.fromkeys(destinations)), tuple(dict.fromkeys(credentials)))
 
+    def of_connections(self, site: str) -> Uses:
+        """Return the uses of all valid connections, with the hosts in an extension's settings."""
+        valid = [each for by_site in self._connections.values() if (each := by_site[site])]
+        return Uses(
+            tuple(chain.from_iterable((*e.uses.destinations, *e.receivers) for e in valid)),
+            tuple(chain.from_iterable(each.uses.credentials for each in valid)),
+        )
+
+    def is_valid_somewhere(self, package: bytes) -> bool:
+        """Return whether each connection of a package is valid with the settings of some site."""
+        return all(any(self._connections[key].values()) for key in self._keys[package])
+
     def endpoints(self, site: str, package: bytes) -> list[Endpoint]:
         """Return the hosts and ports that a package needs."""
         connections = self._connections_at(site, package) or ()

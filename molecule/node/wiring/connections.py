@@ -15,6 +15,7 @@ from molecule.node.design.worker_tasks import WorkerTasks
 from molecule.node.queries.deployed.deployed_files import DeployedFiles
 from molecule.node.queries.deployed.source_files import SourceQueries
 from molecule.node.submission.submitter import AskWorker
+from molecule.node.tenants.grant_store import GrantStore
 
 
 def build_connection_handlers(
@@ -33,5 +34,7 @@ def build_connection_handlers(
         ConnectionDeployer(
             deployer=deployer, state=state, sources=sources, deployed=deployed, tasks=tasks
         ),
-        ConnectionChecks(LiveTasks(tasks, deployed, state), credentials),
+        ConnectionChecks(
+            LiveTasks(tasks, deployed, GrantStore(deployer.records, state, sources)), credentials
+        ),
     )

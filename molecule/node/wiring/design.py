@@ -25,6 +25,7 @@ from molecule.node.queries.deployed.source_files import SourceQueries
 from molecule.node.queries.executions.lookup import ExecutionQueries
 from molecule.node.submission.submitter import AskWorker
 from molecule.node.tenants.change_set_store import ChangeSetStore
+from molecule.node.tenants.grant_store import GrantStore
 from molecule.storage.state_store import StateStore
 
 
@@ -59,7 +60,7 @@ def build_design_handlers(
 ) -> tuple[object, ...]:
     """Return the owners of the design API's read and action handlers."""
     tasks = WorkerTasks(ask_worker)
-    live = LiveTasks(tasks, deployed, state)
+    live = LiveTasks(tasks, deployed, GrantStore(records, state, sources))
     executions = ExecutionQueries(state=state, store=store, page_size_max=1)
     return (
         build_replays(

@@ -98,6 +98,7 @@ from molecule.node.submission.listener_health import ListenerHealth
 from molecule.node.submission.submitter import Submitter
 from molecule.node.tenants.binding_store import BindingStore
 from molecule.node.tenants.deployment_reviews import DeploymentReviews
+from molecule.node.tenants.grant_store import GrantStore
 from molecule.node.tenants.promotion_gate import PromotionGate
 from molecule.node.wiring.audit import AuditComponents
 from molecule.node.wiring.connections import build_connection_handlers
@@ -424,7 +425,7 @@ def _build_actions(
         RecoveryActions(repairs),
         deps.retention,
         deps.scrubs,
-        OutboundLists(deps.records, state),
+        OutboundLists(GrantStore(deps.records, state, sources)),
         OperatorControls(
             forwarder=forwarder, state=state, sources=sources, limits=limits, now_ms=wall_ms
         ),
@@ -556,7 +557,7 @@ def _build_queries(
             deps.retention,
             deps.scrubs,
             _build_encryption(deps),
-            OutboundLists(deps.records, deps.state),
+            OutboundLists(GrantStore(deps.records, deps.state, sources)),
         ),
     )
 
@@ -639,6 +640,7 @@ def _build_upgrade_actions(
         replica_locator=deps.replica_locator,
         admission=deps.retention.admission,
         recheck=recheck,
+        grants=GrantStore(deps.records, deps.state, sources),
         sources=sources,
         certificates=deps.certificates.expiries,
         stalled=deps.stalled_voters,

@@ -19,6 +19,7 @@ from molecule.node.replication.forwarder import Forwarder
 from molecule.node.submission.submitter import AskWorker
 from molecule.node.tenants.change_set_queries import ChangeSetQueries
 from molecule.node.tenants.change_set_store import ChangeSetStore
+from molecule.node.tenants.grant_store import GrantStore
 from molecule.node.tenants.promotion_gate import PromotionGate
 from molecule.node.tenants.quota_and_promotion_actions import EnvironmentPolicyActions
 
@@ -46,7 +47,9 @@ def build_tenants(
     """Construct this node's components for environments as tenants."""
     store = ChangeSetStore(records, wall_ms)
     replay = RequiredReplays(replays, state, sources, limits)
+    grants = GrantStore(records, state, sources)
     gate = PromotionGate(
+        grants=grants,
         store=store,
         forwarder=forwarder,
         sources=sources,
@@ -62,6 +65,7 @@ def build_tenants(
             EnvironmentPolicyActions(records, state),
             ChangeSetQueries(store, sources, state),
             PromotionActions(
+                grants=grants,
                 store=store,
                 forwarder=forwarder,
                 payloads=payloads,

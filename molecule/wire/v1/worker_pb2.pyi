@@ -1633,12 +1633,15 @@ class SealedCredentials(_message.Message):
     CREDENTIALS_FIELD_NUMBER: _builtins.int
     OUTBOUND_FIELD_NUMBER: _builtins.int
     BINDINGS_FIELD_NUMBER: _builtins.int
+    GRANTS_FIELD_NUMBER: _builtins.int
     version: _builtins.int
     """Version of the latest credential change when this package was built."""
     outbound: _builtins.bytes
     """The outbound allow list as JSON; empty: unrestricted."""
     bindings: _builtins.bytes
     """The credential bindings as JSON; empty: none."""
+    grants: _builtins.bytes
+    """What the environment may reach, as JSON; empty: not stored yet."""
     @_builtins.property
     def credentials(self) -> _containers.RepeatedCompositeFieldContainer[Global___SealedCredential]: ...
     def __init__(
@@ -1648,10 +1651,11 @@ class SealedCredentials(_message.Message):
         credentials: _abc.Iterable[Global___SealedCredential] | None = ...,
         outbound: _builtins.bytes = ...,
         bindings: _builtins.bytes = ...,
+        grants: _builtins.bytes = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["bindings", b"bindings", "credentials", b"credentials", "outbound", b"outbound", "version", b"version"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["bindings", b"bindings", "credentials", b"credentials", "grants", b"grants", "outbound", b"outbound", "version", b"version"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -2326,9 +2330,12 @@ class Deployed(_message.Message):
     ENVIRONMENT_FIELD_NUMBER: _builtins.int
     SETTINGS_FIELD_NUMBER: _builtins.int
     FILES_FIELD_NUMBER: _builtins.int
+    GRANTS_FIELD_NUMBER: _builtins.int
     environment: _builtins.str
     settings: _builtins.bytes
     """Empty: the environment does not exist yet."""
+    grants: _builtins.bytes
+    """What a draft may reach, as JSON; empty: the caller may grant anything."""
     @_builtins.property
     def files(self) -> _containers.ScalarMap[_builtins.str, _builtins.bytes]: ...
     def __init__(
@@ -2337,10 +2344,11 @@ class Deployed(_message.Message):
         environment: _builtins.str = ...,
         settings: _builtins.bytes = ...,
         files: _abc.Mapping[_builtins.str, _builtins.bytes] | None = ...,
+        grants: _builtins.bytes = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["environment", b"environment", "files", b"files", "settings", b"settings"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["environment", b"environment", "files", b"files", "grants", b"grants", "settings", b"settings"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -17,6 +17,7 @@ from molecule.definition.resources.build_results import Connection
 from molecule.model.errors import CredentialUnavailable, MoleculeError
 from molecule.model.naming import credential_references
 from molecule.model.naming.credential_references import VAULT_PREFIX
+from molecule.model.settings.outbound_grants import Grants
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.security import secret_expiry
@@ -128,6 +129,7 @@ class Credentials:
         received = self._received.get(environment, {})
         if update.version >= self._newest.get(environment, _MISSING):
             self._newest[environment] = update.version
+            self.outbound(environment).granted = Grants.decode(update.grants)
             received = self._received[environment] = {
                 listed.name: received.get(listed.name, _MISSING) for listed in update.credentials
             }
@@ -199,17 +201,24 @@ class Credentials:
             )
         return self._remote
 
-    def client_resolver(self, environment: str, connection: Connection) -> Callable[[str], str]:
+    def client_resolver(
+        self, environment: str, connection: Connection, guard: OutboundGuard | None = None
+    ) -> Callable[[str], str]:
         """Return the `credential` function for a client, with the guard for its connector."""
         is_declared = destinations.are_all_declared(connection)
-        return self.resolver(environment, connection.name, is_declared=is_declared)
+        return self.resolver(environment, connection.name, guard, is_declared=is_declared)
 
     def resolver(
-        self, environment: str, connection: str, *, is_declared: bool = False
+        self,
+        environment: str,
+        connection: str,
+        guard: OutboundGuard | None = None,
+        *,
+        is_declared: bool = False,
     ) -> Callable[[str], str]:
-        """Return the `credential` function for a connection."""
+        """Return the `credential` function for a connection. `guard` replaces the usual one."""
         resolve = partial(self.value, environment, connection)
-        shared = self.outbound(environment)
+        shared = guard or self.outbound(environment)
         guard = DeclaredGuard(shared) if is_declared else shared
         if self._tokens is None:
             return _GuardedResolver(resolve, guard)

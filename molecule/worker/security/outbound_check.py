@@ -1,4 +1,4 @@
-"""Check a connection against the outbound allow list and credential bindings before its use."""
+"""Check a connection against the outbound allow list, grants and bindings before its use."""
 
 import asyncio
 from typing import Final
@@ -9,6 +9,7 @@ from molecule.definition.resources.build_results import Connection
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.model.settings.credential_bindings import BindingPolicy
+from molecule.model.settings.outbound_grants import Grant, Grants
 from molecule.model.settings.outbound_list import OutboundList
 
 _VALID_S: Final = 5.0
@@ -21,12 +22,16 @@ class RecentChecks:
     def __init__(self) -> None:
         self._passed: dict[str, tuple[OutboundList, float]] = {}
         self._bindings: dict[str, BindingPolicy | None] = {}
+        self._granted: dict[str, Grants | None] = {}
 
     async def require(self, guard: OutboundGuard, connection: Connection) -> None:
         """Raise `StepError` unless the connection is allowed."""
         if guard.bindings is not self._bindings.get(connection.name):
             _require_bindings(guard, connection)
             self._bindings[connection.name] = guard.bindings
+        if (granted := guard.granted) is not self._granted.get(connection.name):
+            await _require_grants(guard, connection)
+            self._granted[connection.name] = granted
         allowed = guard.allowed
         if allowed is None:
             return
@@ -43,9 +48,24 @@ def _require_bindings(guard: OutboundGuard, connection: Connection, extra: str =
             guard.check_credential(reference, destination)
 
 
+async def _require_grants(guard: OutboundGuard, connection: Connection, extra: str = "") -> None:
+    """Repeat a deployment's check, which misses links and the versions that only a retry runs."""
+    if (granted := guard.granted) is None:
+        return
+    of_route = destinations.of_secret(extra) if extra else None
+    for destination in filter(None, (*destinations.of_connection(connection), of_route)):
+        if destination.kind == "file" and Grant.of(destination) not in granted.all:
+            await asyncio.to_thread(guard.check_granted, destination)
+        else:
+            guard.check_granted(destination)
+    for reference, destination in destinations.of_credentials(connection, extra):
+        guard.check_granted(destination, reference)
+
+
 async def require(guard: OutboundGuard, connection: Connection, route_credential: str = "") -> None:
     """Raise `StepError` unless every destination is allowed, and may receive the secrets."""
     _require_bindings(guard, connection, route_credential)
+    await _require_grants(guard, connection, route_credential)
     if guard.allowed is None:
         return
     used = destinations.of_connection(connection)

@@ -131,7 +131,9 @@ def deployed_of(request: w.BuildPackage | w.DesignTask) -> packages.Deployed | N
     if not request.HasField("deployed"):
         return None
     deployed = request.deployed
-    return packages.Deployed(deployed.environment, deployed.settings, dict(deployed.files))
+    return packages.Deployed(
+        deployed.environment, deployed.settings, dict(deployed.files), deployed.grants
+    )
 
 
 def _describe(

@@ -12,6 +12,7 @@ from molecule.model.errors import MoleculeError, NoLeader
 from molecule.model.runtime.disk_usage import DiskPressure
 from molecule.node.access.authentication import Authenticator
 from molecule.node.access.authorizer import Authorizer
+from molecule.node.access.record_store import RecordStore
 from molecule.node.access.request_guard import RequestGuard
 from molecule.node.actions.administration.alerts import AlertActions
 from molecule.node.actions.administration.drain import DrainActions
@@ -44,6 +45,7 @@ from molecule.node.replication.read_barrier import ReadBarrier
 from molecule.node.services.gateway_service import GatewayService
 from molecule.node.services.submission_pipeline import SubmissionPipeline
 from molecule.node.submission.submitter import Speculate, Submitter
+from molecule.node.tenants.grant_store import GrantStore
 from molecule.rpc.document_service import MissingDocuments
 from molecule.rpc.pki.certificates import KeyPair
 from molecule.vault.vault import Vault
@@ -290,6 +292,10 @@ class GatewayFixture:
         packages = StoredPackages(
             state=lambda: node.state, store=node.store, payloads=node.payloads
         )
+        sources = SourceQueries(
+            state=lambda: node.state, read=packages.read, ask_worker=node.ask_worker
+        )
+        records = RecordStore(lambda: node.state, node.forwarder, lambda: node.at_ms)
         return UpgradeActions(
             config=node.config,
             state=lambda: node.state,
@@ -298,9 +304,8 @@ class GatewayFixture:
             replica_locator=single_voter_locator(node),
             admission=lambda: (self.level, "n1"),
             recheck=recheck,
-            sources=SourceQueries(
-                state=lambda: node.state, read=packages.read, ask_worker=node.ask_worker
-            ),
+            sources=sources,
+            grants=GrantStore(records, lambda: node.state, sources),
             certificates=certificates,
             now_ms=lambda: node.at_ms,
         )

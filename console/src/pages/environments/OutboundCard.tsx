@@ -40,7 +40,7 @@ export function OutboundCard({ environment, isHubOnly }: Props) {
           done="The allow list is removed."
           run={(reason) => request("delete", ROUTE, { path: { environment }, reason })}
         >
-          <p>Its connections can then use any host, port and file.</p>
+          <p>The environment keeps only what its deployed processes use.</p>
         </ActionButton>
       )}
       <DialogButton
@@ -75,11 +75,19 @@ export function OutboundCard({ environment, isHubOnly }: Props) {
             <p>
               {isHubOnly
                 ? "The hub has no list for this environment. Each site has its own."
-                : "There is no list, so this environment's connections may use any host, port and file."}
+                : "There is no list, so this environment reaches what an administrator has deployed or approved."}
             </p>
           )
         }
       </Loaded>
+      {!!list?.granted?.length && (
+        <Facts
+          items={{
+            Granted: <code>{list.granted.join(", ")}</code>,
+            Shared: list.shared?.length ? <code>{list.shared.join(", ")}</code> : undefined,
+          }}
+        />
+      )}
     </Card>
   );
 }

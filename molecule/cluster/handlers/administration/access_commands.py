@@ -22,7 +22,7 @@ from molecule.cluster.state.records.access import AccessRecord
 from molecule.cluster.state.records.restore import RestoreHold
 from molecule.cluster.state.row_codec import join_row_key
 from molecule.model.naming.ids import ProcessName
-from molecule.model.settings import credential_bindings, outbound_list
+from molecule.model.settings import credential_bindings, outbound_grants, outbound_list
 from molecule.wire.v1 import commands_pb2 as wire
 
 
@@ -51,6 +51,8 @@ def change_access(state: ClusterState, command: wire.ChangeAccess, changes: Chan
         elif change.kind == access.SITES_ONLY_KIND:
             changes.deployments_changed = True
             restart_triggers(state, change.name, changes)
+    if any(change.kind == outbound_grants.RECORD_KIND for change in command.changes):
+        state.credentials_version += 1
     return Applied(state.index)
 
 

@@ -418,6 +418,7 @@ FINALIZE_UPGRADE = ActionOperation(
     "upgrade_finalize",
     ReasonArguments,
     idempotent=True,
+    needs_worker=True,
     permission="upgrade.finalize",
     response=FinalShape,
     runs=Relayed(follows_environment=False, opt_in="upgrade"),

@@ -1,6 +1,6 @@
 """The responses about a cluster's own upgrade, and about a hub's upgrade of its sites."""
 
-from typing import Literal, TypedDict
+from typing import Literal, NotRequired, TypedDict
 
 from molecule.model.responses.sensitivity import Metadata, Note
 
@@ -50,10 +50,14 @@ class UpgradeShape(TypedDict):
 
 
 class FinalShape(TypedDict):
-    """The rules version in effect after finalizing. `repeated` is true if it is unchanged."""
+    """The rules version in effect after finalizing. `repeated` is true if it is unchanged.
+
+    `shared` names the places that two environments are both granted.
+    """
 
     rules: Metadata[int]
     repeated: Metadata[bool]
+    shared: NotRequired[Metadata[list[str]]]
 
 
 class UpgradingNode(TypedDict):

@@ -316,7 +316,7 @@ EXPLANATIONS: Final[Mapping[str, tuple[str, str]]] = {
         "correct the connection, or ask an administrator to run the command in the message",
     ),
     "outbound_refused": (
-        "the environment's outbound allow list does not include the host, port, file or secret",
+        "the environment's grants or allow list do not include the host, port, file or secret",
         "ask an administrator to run the command in the message",
     ),
     "proxy": (

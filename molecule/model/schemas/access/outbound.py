@@ -23,16 +23,20 @@ class OutboundBody(Body):
 
 
 class OutboundShape(OutboundBody):
-    """An environment's outbound allow list. Unless it is `restricted`, everything is allowed."""
+    """An environment's outbound allow list. Unless it is `restricted` by one, its grants apply."""
 
     environment: str
     environment_exists: bool
     restricted: bool
+    granted: list[str] = Field([], description="What administrators have granted, in words.")
+    shared: list[str] = Field(
+        [], description="The places that another environment has too. Only for administrators."
+    )
     sites_not_covered: list[UncoveredSites] | None = None
 
 
 class BindingShape(Shape, RolledOut):
-    """The destinations of a credential. Unless it is `restricted`, it may be sent anywhere."""
+    """The destinations of a credential. Unless it is `restricted`, its grants apply."""
 
     environment: str
     credential: str

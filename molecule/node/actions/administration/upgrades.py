@@ -11,12 +11,14 @@ from collections.abc import Awaitable, Callable, Iterator, Sequence
 from dataclasses import asdict, dataclass
 from typing import Final
 
-from molecule.access.policy import Actor
+import structlog
+
+from molecule.access.policy import Actor, ActorKind
 from molecule.cluster.commands import kinds_newer_than
 from molecule.cluster.rules import feature_gates
 from molecule.cluster.state.cluster_state import RULES_VERSION, ClusterState
 from molecule.config import NodeConfig
-from molecule.model.errors import Conflict, MoleculeError
+from molecule.model.errors import Conflict, MoleculeError, OutcomeUnknown
 from molecule.model.operations.administration.cluster import (
     CHECK_UPGRADE,
     FINALIZE_UPGRADE,
@@ -34,9 +36,12 @@ from molecule.node.queries.deployed.source_files import SourceQueries, short_ver
 from molecule.node.replication import protobuf_conversion, rejections, upgrade_guard
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.replication.member_addresses import MemberAddresses
+from molecule.node.tenants.grant_store import GrantStore
 from molecule.scheduler.explanations import restart_safety
 from molecule.scheduler.stalled_voters import StalledVoters
 from molecule.wire.v1 import commands_pb2 as c
+
+_log = structlog.get_logger()
 
 Admission = Callable[[], tuple[DiskPressure, str]]
 """A callback that returns the highest disk pressure level among the voters, and its node."""
@@ -107,10 +112,12 @@ class UpgradeActions:
         recheck: Recheck,
         sources: SourceQueries,
         certificates: FetchExpiries,
+        grants: GrantStore,
         now_ms: Callable[[], int] = wall_ms,
         stalled: Callable[[], StalledVoters] = dict,
     ) -> None:
         self._stalled = stalled
+        self._grants = grants
         self._config = config
         self._state = state
         self._forwarder = forwarder
@@ -381,7 +388,28 @@ class UpgradeActions:
         envelope = c.Command(version=1, activate_rules=command)
         result = await self._forwarder.propose_with_retry([envelope], within_s=call.within_s)
         outcome = rejections.require_applied(result)
-        return {"rules": outcome.value, "repeated": bool(outcome.facts.get("repeated"))}
+        view = {"rules": outcome.value, "repeated": bool(outcome.facts.get("repeated"))}
+        shared = await self._record_grants(call)
+        # A hub that upgrades its site must not learn the site's paths and hosts.
+        is_local = call.actor.kind not in (ActorKind.HUB, ActorKind.NODE)
+        return {**view, "shared": shared} if shared and is_local else view
+
+    async def _record_grants(self, call: ActionCall[ReasonArguments]) -> list[str]:
+        """Grant each environment what it uses, and name the places that two of them share."""
+        try:
+            await call.wait_until_visible()
+            for environment in sorted(self._state().environments):
+                await self._grants.add(call.actor, environment, (), within_s=call.within_s)
+            places = await self._grants.shared_places()
+        except MoleculeError as error:
+            raise OutcomeUnknown(
+                "the upgrade is finalized, but the grants of some environments may not be stored; "
+                f"finalize it again: {error.message}"
+            ) from error
+        shared = [f"{first} and {second} share the {label}" for first, second, label in places]
+        if shared:
+            _log.warning("environments_share_places", places=shared)
+        return shared
 
     def _blocking_nodes(self, rules: int) -> tuple[str, ...]:
         """Return the nodes that do not support `rules`, including unregistered replicas."""

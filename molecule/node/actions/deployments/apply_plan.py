@@ -132,7 +132,10 @@ class ApplyPlanner:
         current_settings = await self._sources.settings(environment)
         changes = ApplyChanges(state, environment, current_settings, reply)
         changes.require_processes(actor, PLAN_APPLY.permission)
-        needs_approval = await self._gate.plan(_proposal(actor, environment, files, reply, pruned))
+        proposal = _proposal(actor, environment, files, reply, pruned)
+        ungranted = await self._gate.ungranted(proposal)
+        needs_approval = await self._gate.plan(proposal) or bool(ungranted)
+        may_probe = not ungranted  # Advice on placement comes from connecting to the hosts.
         own = {built.process for built in reply.versions}
         others = {deployment.process for deployment in state.deployed_in(environment)} - own
         left_alone = set() if prune else others
@@ -207,7 +210,7 @@ class ApplyPlanner:
                 sites=self._sites_of(environment),
             ),
             "placement": await self._advisor.advise(actor, environment, reply)
-            if self._advisor
+            if self._advisor and may_probe
             else [],
             "left_alone": sorted(
                 name for name in left_alone if visibility.includes(environment, name)
@@ -218,6 +221,7 @@ class ApplyPlanner:
             "warnings": self._deployer.warnings(environment, reply, prune=prune)
             + site_holds.warnings(state, environment)
             + merge.notes
+            + ([f"an administrator must approve that it reaches {ungranted}"] if ungranted else [])
             + await self._deployer.tolerated(environment, reply, pruned)
             # An edit of the settings alone is meant for every process that uses them.
             + ([] if is_edit and not reply.versions else impact.warnings)
@@ -225,7 +229,11 @@ class ApplyPlanner:
             + (await self._gate.moves.of_build(environment, reply)).sentences()
             + await forgotten_keys.for_build(state, self._sources, actor, environment, reply)
             + await site_send_warnings.for_build(state, self._sources, environment, reply)
-            + (await self._site_warnings(actor, environment, reply) if self._site_warnings else [])
+            + (
+                await self._site_warnings(actor, environment, reply)
+                if self._site_warnings and may_probe
+                else []
+            )
             + (
                 await self._site_checks(environment, reply, left_alone) if self._site_checks else []
             ),

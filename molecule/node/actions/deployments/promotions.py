@@ -11,6 +11,7 @@ from molecule.config import Limits
 from molecule.model.errors import Conflict, Forbidden, MoleculeError, OutcomeUnknown
 from molecule.model.naming.ids import ProcessName, VersionId
 from molecule.model.operations import promotions
+from molecule.model.operations.environments import ALLOW_OUTBOUND
 from molecule.node.access import promotion_records, promotion_rules
 from molecule.node.access.promotion_records import OPEN, ChangeSet, Status
 from molecule.node.actions import change_reason
@@ -27,8 +28,10 @@ from molecule.node.operation_handlers import ActionCall, View, handles_action
 from molecule.node.queries.deployed.source_files import SourceQueries
 from molecule.node.replication import rejections
 from molecule.node.replication.forwarder import Forwarder
+from molecule.node.tenants import grant_store
 from molecule.node.tenants.change_set_queries import summary
 from molecule.node.tenants.change_set_store import ChangeSetStore
+from molecule.node.tenants.grant_store import GrantStore
 from molecule.node.tenants.replay_findings import ReplayCheck
 from molecule.wire.v1 import commands_pb2 as c
 
@@ -47,8 +50,10 @@ class PromotionActions:
         replay: ReplayCheck,
         moves: MovePlanner,
         sync_checks: SyncChecks,
+        grants: GrantStore,
         limits: Limits,
     ) -> None:
+        self._grants = grants
         self._sync_checks = sync_checks
         self._replay = replay
         self._moves = moves
@@ -74,6 +79,10 @@ class PromotionActions:
         # The approval commits first, so that a concurrent rejection and approval cannot both win.
         await self._store.decide(call.actor, change, expected=version, within_s=call.within_s)
         try:
+            if change.grants:
+                await self._grants.add(
+                    call.actor, change.content.environment, change.grants, within_s=call.within_s
+                )
             entries = deploy_batches.split(self._state(), commands, self._limits)
             result = await deploy_batches.commit(self._forwarder, entries, within_s=call.within_s)
             for outcome in result.outcomes:
@@ -153,13 +162,21 @@ class PromotionActions:
         await self._sync_checks.for_versions(content.environment, versions, settings)
 
     def _check_approval(self, actor: policy.Actor, change: ChangeSet) -> None:
-        if actor.person == change.person:
+        if change.grants and not grant_store.may_grant(actor):
+            raise Forbidden(
+                f"only an administrator can approve promotion {change.id}, because it would newly "
+                f"reach {grant_store.describe(change.grants)}",
+                permission=ALLOW_OUTBOUND.permission,
+            )
+        state, content = self._state(), change.content
+        rule = promotion_rules.rule_of(state, content.environment)
+        # Without a rule, an administrator may approve what a token of their own has requested.
+        needs_another = not change.grants or (rule is not None and rule.approval)
+        if needs_another and actor.person == change.person:
             raise Forbidden(
                 f"{change.person} requested promotion {change.id}, so another user must approve it"
             )
-        state, content = self._state(), change.content
         part = promotion_records.outdated_part(state, content)
-        rule = promotion_rules.rule_of(state, content.environment)
         if rule is not None and content.new_versions and set(rule.checks) - set(change.checks):
             part = "the promotion rule"
         if part:

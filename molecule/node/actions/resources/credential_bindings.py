@@ -4,6 +4,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from molecule.cluster.state.records.credential import CredentialName
+from molecule.cluster.views import outbound_views
 from molecule.model.errors import InvalidInput, NotFound
 from molecule.model.naming.credential_references import is_name, is_reference
 from molecule.model.operations import environments
@@ -13,6 +14,7 @@ from molecule.model.settings.credential_bindings import (
     normalize_reference,
     parse_entry,
 )
+from molecule.model.settings.outbound_grants import Grants
 from molecule.node.operation_handlers import ActionCall, View, handles_action, handles_read
 from molecule.node.tenants.binding_store import BindingChange, BindingStore
 
@@ -57,6 +59,9 @@ class BindingHandlers:
         else:
             if mode == "add" and (current := policy.binding(reference)):
                 entries.update(current.destinations)
+            elif mode == "add":
+                granted = outbound_views.stored_grants(self._store.state(), environment)
+                entries.update(Grants(granted).destinations_of(reference))
             after = replace(before, bound=before.bound | {reference: tuple(sorted(entries))})
         await self._store.commit(call.actor, BindingChange(environment, before, after))
         return self._view(environment, replace(policy, stored=after), reference)

@@ -104,7 +104,9 @@ class Desk(MockPeer):
 
 @pytest.fixture
 async def check(api, gateway, tmp_path, monkeypatch, capsys):
-    live = LiveTasks(WorkerTasks(api.site.ask_worker), api.site.deployed, lambda: api.node.state)
+    live = LiveTasks(
+        WorkerTasks(api.site.ask_worker), api.site.deployed, api.site.tenants.gate.grants
+    )
     handlers = find_handlers(ActionOperation, [ConnectionChecks(live, None)])
     gateway.service._actions.handlers |= handlers
     loop, folder = asyncio.get_running_loop(), tmp_path / "repository"

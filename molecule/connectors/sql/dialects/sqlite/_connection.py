@@ -118,6 +118,7 @@ def _authorize(guard: OutboundGuard, action: int, name: str | None, *_: str | No
     try:
         NODE.checked(Path(path))
         guard.check(Destination("file", path))
+        guard.check_granted(Destination("file", path))
     except PermissionError, StepError:
         return sqlite3.SQLITE_DENY
     return sqlite3.SQLITE_OK

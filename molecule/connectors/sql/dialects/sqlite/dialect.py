@@ -44,8 +44,8 @@ _PROGRESS_STEPS: Final = 500_000
 """SQLite VM instructions between timeout checks, which take a few hundredths of a second."""
 _NOT_AUTHORIZED: Final = "not authorized"
 _ATTACH_REJECTED: Final = (
-    "ATTACH and VACUUM INTO require a file name that is a string literal and does not "
-    "belong to the node"
+    "ATTACH and VACUUM INTO require a file name that is a string literal, does not belong "
+    "to the node, and is granted to the environment (`molecule environment outbound allow`)"
 )
 _NUMERIC_TYPE_PARTS: Final = ("INT", "REAL", "FLOA", "DOUB", "NUM", "DEC")
 _TEXT_TYPE_PARTS: Final = ("CHAR", "CLOB", "TEXT")

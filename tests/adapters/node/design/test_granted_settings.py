@@ -1,0 +1,146 @@
+"""No setting of any connector lets a deployer name another environment's path, secret or address.
+
+Nothing here opens a connection: each marker is refused before that.
+"""
+
+import json
+import textwrap
+from dataclasses import replace
+from functools import partial
+
+import pytest
+import yaml
+
+from molecule.access.policy import ADMIN
+from molecule.cluster.views import credential_views
+from molecule.component.config import Config
+from molecule.component.spec import FieldKind
+from molecule.definition import package
+from molecule.definition.resources import stored_connections
+from molecule.model.errors import ApprovalRequired, InvalidInput, StepError
+from molecule.node.access.promotion_records import settings_digest
+from molecule.node.tenants.single_process_deployment import SettingsChange
+from molecule.worker.security import outbound_check
+from molecule.worker.security.credential_store import Credentials
+from tests.adapters.node.access.callers import user
+from tests.adapters.node.deployment_site import REGISTRY
+from tests.adapters.node.one_node import WITHIN_S
+
+pytestmark = pytest.mark.slow
+
+HOST, PORT = "127.0.0.77", 7077
+"""Stand for a server of `prod`."""
+NOT_PLACES = {
+    *("user", "role", "access_key", "client_id", "scope", "signing_name", "catalog_auth"),
+    *("catalog_headers", "vended_credentials", "credential_key", "encryption"),
+    "authorization_url",  # Only a browser opens it.
+}
+"""The settings that differ between environments, but name nothing that a node reaches."""
+ON_THE_SERVER = {
+    ("sftp", "root"),
+    ("object", "url"),
+    ("snowflake", "database"),
+    ("iceberg", "warehouse"),
+    ("iceberg", "namespace"),
+}
+"""The settings that choose a part of a granted server. The credential decides about those."""
+COMPANIONS = {
+    ("iceberg", name): {"url": "s3://lake/raw", "catalog": "https://catalog.test"}
+    for name in ("endpoint", "region")
+}
+"""The settings without which another one has no effect."""
+
+
+def markers(field, current, folder):
+    """Return the ways in which a setting of this kind could name something of `prod`."""
+    path, server = f"{folder}/MARKER", f"{HOST}:{PORT}"
+    if field.kind is FieldKind.CREDENTIAL:
+        return ["env:MARKER", f"file:{path}"]
+    if field.kind is FieldKind.TEXTS:
+        return [(server,)]
+    if field.kind is FieldKind.INTEGER:
+        return [PORT]
+    scheme = current.partition("://")[0] if "://" in str(current) else "https"
+    return [
+        f"{scheme}://{server}",
+        server,
+        HOST,
+        path,
+        f"sqlite:///{path}",
+        f"//{HOST}/a",
+        "MARKER",
+    ]
+
+
+def files_of(connector, settings):
+    own = {"connection": "place", "connector": connector}
+    files = {
+        "connections/place.yaml": own,
+        "environments/dev.yaml": {"environment": "dev", "connections": {"place": settings}},
+    }
+    return {path: json.dumps(content).encode() for path, content in files.items()}
+
+
+async def deploy(api, actor, files):
+    """Store the connection without a process, as the console does."""
+    path = "connections/place.yaml"
+    change = SettingsChange(
+        process="",
+        settings_digest=settings_digest(api.node.state, "dev"),
+        deployed=await api.site.deployed.under(actor, "dev", files),
+        changes_settings=True,
+        instead_of="",
+        trigger_on=None,
+        edit=partial(stored_connections.with_file, path=path, text=files[path].decode()),
+    )
+    await api.site.deploy.apply(actor, "dev", files, within_s=WITHIN_S, single=change)
+
+
+async def is_refused(guard, connection, changed):
+    """Return whether a worker refuses the connection with these settings, because of a marker."""
+    values = {name: connection.config.anything(name) for name in connection.spec.fields}
+    try:
+        await outbound_check.require(guard, replace(connection, config=Config(values | changed)))
+    except StepError as error:
+        return any(each.lower() in error.message.lower() for each in ("MARKER", HOST, str(PORT)))
+    return False
+
+
+@pytest.mark.parametrize("connector", sorted(REGISTRY.connectors))
+async def test_a_deployer_reaches_no_marker_through_any_setting(api, connector, tmp_path):
+    spec, node = REGISTRY.connectors[connector].spec, api.node
+    example = yaml.safe_load(textwrap.dedent(spec.example.config))
+    files = files_of(connector, example)
+    for (owner, _), others in COMPANIONS.items():
+        if owner == connector:
+            await deploy(api, ADMIN, files_of(connector, example | others))
+    await deploy(api, ADMIN, files)
+    worker = Credentials()
+    worker.put("dev", credential_views.encrypted_for_workers(node.state, "dev").SerializeToString())
+    guard, deployed = worker.outbound("dev"), package.Deployed("dev", b"", {})
+    connection = package.read_draft_connection("place", files, deployed, REGISTRY, node.limits)
+    await outbound_check.require(guard, connection)
+    secrets = {name for name, field in spec.fields.items() if field.kind is FieldKind.CREDENTIAL}
+    exempt = NOT_PLACES | set(spec.network.not_destinations if spec.network else ())
+    reachable = []
+
+    for name in sorted(secrets | (set(spec.addresses) - exempt)):
+        if (connector, name) in ON_THE_SERVER:
+            continue
+        field, others = spec.fields[name], COMPANIONS.get((connector, name), {})
+        tried = [others | {name: each} for each in markers(field, example.get(name), tmp_path)]
+        refused = [each for each in tried if await is_refused(guard, connection, each)]
+        if not refused or (name in secrets and refused != tried):
+            reachable.append(name)
+        for changed in refused:
+            files = files_of(connector, example | changed)
+            try:
+                package.read_draft_connection("place", files, deployed, REGISTRY, node.limits)
+            except InvalidInput:
+                continue  # The setting is valid only together with others.
+            with pytest.raises(ApprovalRequired, match="would newly reach"):
+                await deploy(api, user("deployer", "dev"), files)
+            break
+
+    assert reachable == []
+    assert (await api("GET promotions"))["items"]

@@ -1,0 +1,307 @@
+"""An environment reaches only what an administrator has granted."""
+
+import json
+import sqlite3
+from contextlib import closing
+from functools import partial
+
+import pytest
+from aiohttp import web
+from aiohttp.test_utils import TestServer
+
+from molecule.access.grants import Right
+from molecule.access.policy import ADMIN, Actor, ActorKind
+from molecule.cluster.views import outbound_views
+from molecule.model.errors import ApprovalRequired
+from molecule.model.operations.declaration.base import ActionOperation, ReadOperation
+from molecule.node.actions.resources.outbound_lists import OutboundLists
+from molecule.node.design.connection_checks import ConnectionChecks
+from molecule.node.design.live_tasks import LiveTasks
+from molecule.node.design.worker_tasks import WorkerTasks
+from molecule.node.operation_handlers import find_handlers
+from molecule.node.tenants.grant_store import may_grant
+from tests.adapters.node.access.callers import user
+from tests.adapters.node.design.conftest import DesignApi
+from tests.adapters.node.one_node import WITHIN_S
+from tests.fakes.working_node import working_node
+
+pytestmark = pytest.mark.slow
+
+DEPLOYER = user("deployer", "dev")
+READ = {"type": "file.read", "path": "note.txt", "format": "text"}
+GET = {"type": "http.request", "path": "/"}
+
+
+def repository(connections, step, environment="dev", *, process="job", **more):
+    """Return a process whose step uses the first connection. Each is a connector and settings."""
+    steps = [{"id": "use", "connection": next(iter(connections)), **step}]
+    settings = {name: address for name, (_, address) in connections.items()}
+    files = {
+        f"processes/{process}.yaml": {"molecule": 2, "process": process, "steps": steps},
+        f"environments/{environment}.yaml": {
+            "environment": environment,
+            "connections": settings,
+            **more,
+        },
+    }
+    for name, (connector, _) in connections.items():
+        files[f"connections/{name}.yaml"] = {"connection": name, "connector": connector}
+    return {path: json.dumps(content) for path, content in files.items()}
+
+
+def folder(root, environment="dev", **more):
+    return repository({"place": ("file", {"root": str(root)})}, READ, environment, **more)
+
+
+def http(url, **settings):
+    return "http", {"base_url": url, "proxy": "none", **settings}
+
+
+@pytest.fixture
+async def working(tmp_path):
+    (tmp_path / "node").mkdir()
+    async with working_node(tmp_path / "node") as working:
+        yield working
+
+
+@pytest.fixture
+def api(working):
+    api = DesignApi(working.gateway)
+    site, service = api.site, working.gateway.service
+    grants = site.tenants.gate.grants
+    live = LiveTasks(WorkerTasks(working.node.ask_worker), site.deployed, grants)
+    owners = (site.deploy, site.versions, site.apply_plan, OutboundLists(grants))
+    service._queries.handlers |= find_handlers(ReadOperation, owners)
+    service._actions.handlers |= find_handlers(
+        ActionOperation, (*owners, ConnectionChecks(live, None))
+    )
+    return api
+
+
+@pytest.fixture
+def deploy(api):
+    async def deploy(files, actor=ADMIN, environment="dev"):
+        content = {path: text.encode() for path, text in files.items()}
+        return await api.site.deploy.apply(actor, environment, content, within_s=WITHIN_S)
+
+    return deploy
+
+
+@pytest.fixture
+async def servers():
+    """Two loopback servers, each with the paths that it was asked for."""
+
+    def server():
+        async def handle(request):
+            made.seen.append(request.path)
+            return web.json_response({})
+
+        application = web.Application()
+        application.router.add_route("*", "/{rest:.*}", handle)
+        made = TestServer(application)
+        made.seen = []
+        return made
+
+    async with server() as own, server() as other:
+        for each in (own, other):
+            each.url = f"http://127.0.0.1:{each.port}"
+        yield own, other
+
+
+async def run(working, **document):
+    """Run the process, and return its execution as text."""
+    execution = await working.submit(document)
+    await working.settle()
+    return json.dumps(await working.read("execution", execution))
+
+
+async def granted(api, environment="dev"):
+    return (await api(f"GET environments/{environment}/outbound"))["granted"]
+
+
+async def test_a_deployer_keeps_to_what_an_administrator_has_deployed(api, deploy):
+    await deploy(folder("/srv/dev"))
+
+    await deploy(folder("/srv/dev/inbox"), DEPLOYER)
+    for outside in ("/srv/dev/../prod", "/srv/develop", "/srv"):
+        with pytest.raises(ApprovalRequired, match=f"newly reach the path {outside}$"):
+            await deploy(folder(outside), DEPLOYER)
+    assert await granted(api) == ["path /srv/dev"]
+
+
+async def test_only_an_administrator_approves_a_new_place(api, deploy):
+    await deploy(folder("/srv/dev"))
+    files = folder("/srv/more")
+    plan = await api.site.apply_plan.plan(
+        DEPLOYER, "dev", {path: text.encode() for path, text in files.items()}
+    )
+    assert plan["needs_approval"]
+    assert "an administrator must approve that it reaches the path /srv/more" in plan["warnings"]
+    with pytest.raises(ApprovalRequired):
+        await deploy(files, DEPLOYER)
+    (request,) = (await api("GET promotions"))["items"]
+    path = f"promotions/{request['id']}"
+    assert "+path /srv/more\n" in (await api(f"GET {path}"))["diff"]
+
+    colleague = Actor(ActorKind.USER, "bo", rights=DEPLOYER.rights)
+    await api(f"POST {path}/approve", {"reason": "ok"}, actor=colleague, status=403)
+    assert await granted(api) == ["path /srv/dev"]
+    await api(f"POST {path}/approve", {"reason": "ok"})
+    assert await granted(api) == ["path /srv/dev", "path /srv/more"]
+    assert b"/srv/more" in await api.site.sources.settings("dev")
+
+
+async def test_new_settings_cannot_redirect_a_process_of_another_folder(deploy):
+    await deploy(folder("/srv/dev"))
+    files = folder("/srv/prod")
+    files["processes/other.yaml"] = json.dumps(
+        {"molecule": 2, "process": "other", "steps": [{"id": "a", "type": "map", "to": {"a": "1"}}]}
+    )
+    del files["processes/job.yaml"]
+
+    with pytest.raises(ApprovalRequired, match="the path /srv/prod"):
+        await deploy(files, DEPLOYER)
+
+
+async def test_a_promotion_and_a_rollback_need_the_grant_too(api, deploy):
+    def calling(connector, step, environment):
+        # With the same settings, HubSpot's connector has a host of its own.
+        return repository({"place": (connector, {"credential": "key"})}, step, environment)
+
+    hubspot = {"type": "hubspot.associations", "from": "contacts", "to": "deals", "record": "id"}
+    signing = {"type": "data.sign", "from": "body"}
+    await deploy(calling("hubspot", hubspot, "prod"), environment="prod")
+    await deploy(calling("hubspot", hubspot, "dev"))
+    await deploy(calling("data", signing, "dev"))
+    await api("DELETE environments/dev/outbound")
+    assert not any("hubapi" in grant for grant in await granted(api))
+
+    versions, everywhere = api.site.versions, user("deployer")
+    with pytest.raises(ApprovalRequired, match=r"the host api\.hubapi\.com:443"):
+        await versions.promote(
+            everywhere, "job", {"from_environment": "prod", "environment": "dev"}, within_s=WITHIN_S
+        )
+    with pytest.raises(ApprovalRequired, match=r"the host api\.hubapi\.com:443"):
+        await versions.roll_back(DEPLOYER, "job", {"environment": "dev"}, within_s=WITHIN_S)
+
+
+async def test_a_credential_goes_only_to_its_first_destinations(deploy):
+    def sending(credential, url):
+        signed_in = http(url, auth={"type": "bearer"}, credential=credential)
+        return repository({"place": signed_in, "second": http("https://b.test")}, GET)
+
+    await deploy(sending("bank", "https://a.test"))
+
+    with pytest.raises(ApprovalRequired, match=r"host b\.test:443 with the credential bank"):
+        await deploy(sending("bank", "https://b.test"), DEPLOYER)
+    await deploy(sending("unused", "https://b.test"), DEPLOYER)
+    with pytest.raises(ApprovalRequired, match=r"host a\.test:443 with the credential unused"):
+        await deploy(sending("unused", "https://a.test"), DEPLOYER)
+
+
+async def test_a_sites_override_needs_a_grant_for_that_site(deploy):
+    def at(site, root):
+        return folder("/srv/dev", sites={site: {"connections": {"place": {"root": root}}}})
+
+    await deploy(at("east", "/srv/east"))
+
+    await deploy(at("east", "/srv/east/inbox"), DEPLOYER)
+    with pytest.raises(ApprovalRequired, match="the path /srv/east at the site west"):
+        await deploy(at("west", "/srv/east"), DEPLOYER)
+
+
+def test_at_a_site_only_the_hubs_administrators_run_drafts_without_a_grant():
+    limits = ((Right(("process.*",), "dev"),),)
+
+    assert may_grant(Actor(ActorKind.HUB, "anna", rights=ADMIN.rights, limits=limits))
+    assert not may_grant(Actor(ActorKind.HUB, "anna", rights=DEPLOYER.rights, limits=limits))
+
+
+async def test_an_allow_list_replaces_the_grants(api, deploy):
+    await deploy(folder("/srv/dev"))
+    await api("PUT environments/dev/outbound", {"file_roots": ["/srv/listed"]})
+
+    await deploy(folder("/srv/listed/inbox"), DEPLOYER)
+    for root in ("/srv/dev", "/srv/new"):
+        await api("POST apply?environment=dev", {"files": folder(root)}, status=422)
+
+
+async def test_a_connection_test_connects_only_where_its_caller_may(api, deploy, servers):
+    own, other = servers
+    await deploy(repository({"place": http(own.url)}, GET))
+
+    async def check(url, actor):
+        files = repository({"place": http(url)}, GET)
+        del files["processes/job.yaml"]
+        return await api("POST connections/dev/place/check", {"files": files}, actor=actor)
+
+    assert (await check(own.url, DEPLOYER))["status"] == "ok"
+    refused = await check(other.url, DEPLOYER)
+    assert f"outbound allow dev --host 127.0.0.1 --port {other.port}" in refused["detail"]
+    assert other.seen == []
+    assert (await check(other.url, ADMIN))["status"] == "ok"
+
+
+@pytest.mark.parametrize("host", ["127.0.0.1", "localhost"])
+async def test_a_computed_url_reaches_an_internal_address_only_once_it_is_granted(
+    api, deploy, working, servers, *, host, tmp_path
+):
+    own, other = servers
+    step = {"type": "http.download", "url": "${link}", "to_connection": "out", "to": "a"}
+    await deploy(
+        repository({"place": http(own.url), "out": ("file", {"root": str(tmp_path)})}, step)
+    )
+    run_job = partial(run, working, link=f"http://{host}:{other.port}/marker")
+
+    assert f"dev has no grant for the host {host}:{other.port}" in await run_job()
+    assert other.seen == []
+    entries = {"hosts": [host], "ports": [str(other.port)]}
+    await api("POST environments/dev/outbound/allow", entries)
+    assert "COMPLETED" in await run_job()
+    assert other.seen == ["/marker"]
+
+
+async def test_attach_opens_only_a_granted_file(api, deploy, working, tmp_path):
+    for name in ("dev", "prod"):
+        with closing(sqlite3.connect(tmp_path / f"{name}.db")) as database:
+            database.execute("CREATE TABLE patients (name)")
+    step = {"type": "sql.query", "statement": f"ATTACH '{tmp_path}/prod.db' AS prod"}
+    await deploy(repository({"place": ("sql", {"url": f"sqlite:///{tmp_path}/dev.db"})}, step))
+
+    assert "is granted to the environment" in await run(working)
+    await api("POST environments/dev/outbound/allow", {"file_roots": [f"{tmp_path}/prod.db"]})
+    assert "is granted to the environment" not in await run(working)
+
+
+async def test_a_link_does_not_lead_out_of_a_granted_folder(deploy, working, tmp_path):
+    for name in ("dev", "prod"):
+        (tmp_path / name).mkdir()
+    (tmp_path / "prod/note.txt").write_text("MARKER")
+    (tmp_path / "dev/link").symlink_to(tmp_path / "prod")
+    await deploy(folder(tmp_path / "dev"))
+    await deploy(folder(tmp_path / "dev/link"), DEPLOYER)
+
+    assert "dev has no grant for the path" in await run(working)
+
+
+async def test_an_upgrade_grants_what_is_in_use_and_reports_shared_places(
+    api, deploy, working, tmp_path
+):
+    state, inbox = api.node.state, tmp_path / "prod/inbox"
+    inbox.mkdir(parents=True)
+    (inbox / "note.txt").write_text("hello")
+    state.rules_version = 12
+    await deploy(folder(inbox))
+    await deploy(folder(inbox.parent, "prod", process="care"), environment="prod")
+    with pytest.raises(ApprovalRequired):
+        await deploy(folder(inbox.parent), DEPLOYER)
+    assert not outbound_views.stored_grants(state, "dev")
+
+    finalized = await api("POST upgrade/finalize", {})
+
+    assert finalized["shared"] == [f"dev and prod share the path {inbox}"]
+    assert outbound_views.encoded_grants(state, "dev")
+    assert "COMPLETED" in await run(working)
+    shown = partial(api, "GET environments/dev/outbound")
+    assert (await shown())["shared"] == [f"path {inbox} (with prod)"]
+    assert not (await shown(actor=DEPLOYER)).get("shared")
