@@ -127,9 +127,7 @@ test("a new user pulls an API's changes, and is told when that fails", async ({
   expect(shop.served).toEqual([1, 3, 4]);
   expect(await arrived("contacts")).toEqual(["1 Ada King", "2 Kurt", "3 Grace", "4 Alan"]);
 
-  await expect
-    .poll(() => shop.messages[1], { timeout: 60_000 })
-    .toMatch(/pull failed.*http_410/s);
+  await expect.poll(() => shop.messages[1], { timeout: 60_000 }).toMatch(/pull failed.*http_410/s);
   expect(shop.messages[1]).not.toContain("This version was retired");
   const link = new URL(/Execution: (\S+)/.exec(shop.messages[1]!)![1]!);
   expect(link.origin).toBe(cluster.url);
