@@ -3,8 +3,8 @@
 This module is pure: callers resolve host names and symbolic links.
 """
 
-import glob
 import posixpath
+import re
 import shlex
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
@@ -45,7 +45,7 @@ class Grant:
         if destination.kind == "host":
             name = entry_of(destination)
         elif destination.kind == "secret":
-            name = glob.escape(name)
+            name = re.sub(r"[*?[]", r"[\g<0>]", name)
         elif destination.kind == "file" and ".." not in name:  # After a link, `..` leads elsewhere.
             name = posixpath.normpath(name)
         return cls(destination.kind, name, normalize_reference(credential), site)
