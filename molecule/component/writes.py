@@ -81,6 +81,8 @@ class Writes:
     """True if the cluster must also keep those versions, because a deleted row has none."""
     sets_values: bool = False
     """True if a statement of an `UNKNOWN` kind evidently replaces stored values."""
+    adds_nothing: bool = False
+    """True if a later run may make the same write again, although a request is not resent."""
 
 
 APPENDS: Final = Writes(WriteKind.APPEND)

@@ -167,6 +167,17 @@ class RecordFields:
             if self._fields.get(name, {}).get("read_only"):
                 raise InvalidConfig(f"values.{name}: the field is read-only; remove it")
 
+    def sets_only_plain_fields(self, config: Config) -> bool:
+        """Return whether an update cannot add a line or a comment, so that repeating it is safe."""
+        template = config.optional_template("values") if "values" in config else None
+        writable = [name for name, one in self._fields.items() if not one.get("read_only")]
+        names = template.shape if template and isinstance(template.shape, dict) else writable
+        return bool(names) and all(
+            self._families.get(name, Family.JSON) is not Family.JSON
+            and not self._fields.get(name, {}).get("write_only")
+            for name in names
+        )
+
     def searched(self, match: Any) -> Any:
         """Return the values of a search in the forms in which a write would have stored them."""
         return self._types.written(match)

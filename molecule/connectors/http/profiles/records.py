@@ -197,14 +197,14 @@ class RecordWrite(_RecordStep, standard=True):
         self.sends_document = "values" in operation.inputs and not config.has("values")
         self.data_flow = replace(READS_ONE, reads_document=self.sends_document)
         self.default_output = "keep"
-        self.writes = APPENDS if is_create else self._declared_writes(operation)
+        self.writes = APPENDS if is_create else self._declared_writes(operation, config)
         if is_create and side.has("locked_by"):
             self.unverified_part = self._unverified_lock
 
     def _unverified_lock(self, request: Request, found: object) -> str:
         return unverified_lock(self._side, request.body["inputs"]["values"], found)
 
-    def _declared_writes(self, operation: ApiOperation) -> Writes:
+    def _declared_writes(self, operation: ApiOperation, config: Config) -> Writes:
         name, is_conditional = operation.binding["record"], self._has_version
         is_delete = self._kind is WriteKind.DELETE
 
@@ -220,6 +220,7 @@ class RecordWrite(_RecordStep, standard=True):
             key_sources=(self._inputs.templates["record_id"],),
             is_partial=True,
             key_kind=name,
+            adds_nothing=not is_delete and self._fields.sets_only_plain_fields(config),
         )
 
     def prepare(self, document: Document, context: StepContext) -> Request:

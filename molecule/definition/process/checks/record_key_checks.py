@@ -115,7 +115,8 @@ def _lacks_key(definition: ProcessDefinition, step: StepNode) -> bool:
     if step.effect is Effect.IDEMPOTENT and not step.has_default_effect:
         return False
     if step.effect is Effect.ONCE:
-        return not (step.capabilities.writes_jointly and step.writes.kind in _HARMLESS)
+        is_harmless = step.capabilities.writes_jointly and step.writes.kind in _HARMLESS
+        return not (is_harmless or step.writes.adds_nothing)
     if step.effect_key is not None or step.writes.kind in _HARMLESS:
         return False
     if step.appends_list:

@@ -1,6 +1,7 @@
 """Every environment refuses a write that can repeat a record, until its file names the record."""
 
 import re
+from importlib import resources
 
 import pytest
 
@@ -53,6 +54,24 @@ def test_a_write_after_a_read_is_refused_with_the_line_to_add(write, named, fix)
     (error,) = errors(files(HOURLY, [READ, write]))
     assert (error.code, named in error.hint) == ("missing_once_per", True)
     assert errors(files(HOURLY, [READ, write], on_step=fix)) == ()
+
+
+@pytest.mark.parametrize(
+    ("write", "is_refused"),
+    [
+        ("type: odoo.contacts.update", False),
+        ("type: odoo.sales_orders.update, values: {origin: a}", False),
+        ("type: odoo.sales_orders.update", True),
+        ("type: odoo.sales_orders.update, values: {order_line: '${lines}'}", True),
+        ("type: odoo.contacts.update, values: {child_ids: '${lines}'}", True),
+        ("type: odoo.records.update, model: crm.lead", True),
+    ],
+)
+def test_an_update_needs_a_key_only_if_it_could_add_something(write, is_refused):
+    step = f"{{id: save, {write}, connection: api, record_id: '${{id}}'}}"
+    profile = resources.files("molecule.applications") / "odoo.yaml"
+    repository = files(HOURLY, [READ, step]) | {"connectors/odoo.yaml": profile.read_bytes()}
+    assert [one.code for one in errors(repository)] == ["missing_once_per"] * is_refused
 
 
 @pytest.mark.parametrize("write", [POST, INSERT, DISPATCH])
