@@ -16,13 +16,17 @@ _SEARCHES: Final = ("$filter", "$sift")
 
 
 @lru_cache(maxsize=1024)
-def probe(source: str) -> str:
+def probe(source: str, functions: tuple[tuple[str, str], ...] = ()) -> str:
     """Return a form of an expression that fails if such a key is absent, or "" if it reads none.
 
     The probe's input has the expression's context in `item`, and its document in `root`.
+    `functions` has the name and JSONata source of each custom function that may get an object. The
+    source of a script is empty. Its reads are unknown, so any object of the input fails the probe.
     """
+    if definitions := "".join(f"${name} := {text}\n; " for name, text in functions if text):
+        source = f"({definitions}{source}\n)"
     tree = source_tree.parse_completely(source)
-    writer = _ProbeWriter(source, tree)
+    writer = _ProbeWriter(source, tree, {f"${name}" for name, text in functions if not text})
     text = writer.written(tree, has_checks=True)
     return f"item.({text})" if writer.has_found else ""
 
@@ -47,8 +51,8 @@ def _states_absence(term: Term) -> bool:
 
 
 class _ProbeWriter:
-    def __init__(self, source: str, tree: Term) -> None:
-        self._source, self.has_found = source, False
+    def __init__(self, source: str, tree: Term, scripts: set[str]) -> None:
+        self._source, self._scripts, self.has_found = source, scripts, False
         self._locals: set[str] = set()
         """The variables that may hold a part of the input."""
         for term in source_tree.walk(tree):
@@ -64,11 +68,16 @@ class _ProbeWriter:
         text, at = "", term.position
         for one in sorted(term.operands, key=attrgetter("position")):
             is_first = one is term.operands[0]
-            text += self._source[at : one.position] + self.written(
+            operand = self.written(
                 one,
                 has_checks=has_checks and not (is_first and _states_absence(term)),
                 is_step=is_operator(term, ".") or (is_first and is_operator(term, *SELECTIONS)),
             )
+            if term.form is Form.CALL and term.text in self._scripts and self._is_input(one):
+                self.has_found = True
+                is_object = '"object" in [$_given].$type($)'
+                operand = f'($_given := {operand}; {is_object} ? $error("{ABSENT}") : $_given)'
+            text += self._source[at : one.position] + operand
             at = one.end
         text += self._source[at : term.end]
         if is_step or not has_checks or not self._is_hidden(term):

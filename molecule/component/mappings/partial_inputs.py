@@ -94,7 +94,7 @@ class PartialInput:
         keys = {path: self._keys(path) for path in item_paths(source)}
         searched = () if plan.inside else searches(source)
         is_complete = not any(_Key.ABSENT in one for one in keys.values())
-        probe = "" if plan.inside else hidden_reads.probe(source)
+        probe = "" if plan.inside else hidden_reads.probe(source, self._functions(source, keys))
         if is_complete and value is not NOTHING and not searched and not probe:
             return value
         term = source_tree.parse(source)
@@ -135,6 +135,15 @@ class PartialInput:
             f"with `$exists({key}) ?` to leave the field alone",
             field=name,
         )
+
+    def _functions(
+        self, source: str, keys: Mapping[FieldPath, set[_Key]]
+    ) -> tuple[tuple[str, str], ...]:
+        """Return the custom functions of an expression that may pass them a whole object."""
+        used = self.compiled(source).program.used.values() if "$" in source else ()
+        custom = tuple((one.name, one.source) for one in used if one.file)
+        sent = {key for one in keys.values() for key in one}
+        return custom if custom and _may_hide_keys(source_tree.parse(source), sent) else ()
 
     def _lacks_hidden_key(self, probe: str) -> bool:
         """Return whether a default or `&` has made a value from a key that was not sent."""

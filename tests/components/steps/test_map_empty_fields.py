@@ -52,12 +52,12 @@ async def test_json_omits_the_field_and_merge_removes_its_former_value():
     assert outcome.values[0] == {"id": 0, "owner": None}
 
 
-async def sent(to, request, value, between=""):
+async def sent(to, request, value, between="", files=None):
     async with desk.serving({}) as server:
         steps = f"[{{id: row, type: map, {to}}}, {between}{{id: send, connection: app, {request}}}]"
         connector = "odata" if "odata" in request else "http"
         connections = {"app": (connector, json.dumps({"base_url": server.url, "tls": "off"}))}
-        outcome = await Load(f"steps: {steps}", connections, value).outcome()
+        outcome = await Load(f"steps: {steps}", connections, value, files=files).outcome()
         return outcome.error or server.requests[0][2]
 
 
@@ -244,6 +244,35 @@ async def test_a_partial_update_fails_if_it_could_erase_what_was_not_sent(
     expression, value, advice
 ):
     assert advice in await sent(f"to: {{f: '{expression}'}}, partial: true", PATCH, value)
+
+
+FUNCTIONS = {
+    "functions/email.jsonata": '/* A default. */ function($c) { $c.email ?? "none" }',
+    "functions/outer.jsonata": "function($c) { $uppercase($email($c)) }",
+    "functions/label.jsonata": 'function($n) { $map([{}], function($x) { $x.a ?? $n & "!" }) }',
+    "functions/script.js": 'function script(c) { return c.email ?? "none"; }',
+}
+
+
+@pytest.mark.parametrize(
+    ("expression", "value", "body"),
+    [
+        ("$email(c)", {"c": {"phone": 1}}, None),
+        ("$email($)", {"phone": 1}, None),
+        ("c ~> $outer", {"c": {"phone": 1}}, None),
+        ("$script(c)", {"c": {"phone": 1}}, None),
+        ("$outer(c)", {"c": {"email": "a"}}, {"f": "A"}),
+        ("$email(c)", {"c": {"email": None}}, {"f": "none"}),
+        ("$email(c)", {"c": None}, {"f": "none"}),
+        ("$email(c)", {}, {}),
+        ("$label(n)", {"n": "a"}, {"f": "a!"}),
+        ("$script(n)", {"n": "a"}, {"f": "none"}),
+        ("$script(c ?? null)", {"c": {"phone": 1}}, {"f": "none"}),
+    ],
+)
+async def test_a_custom_function_cannot_hide_an_absent_key(expression, value, body):
+    result = await sent(f"to: {{f: '{expression}'}}, partial: true", PATCH, value, files=FUNCTIONS)
+    assert "`?? null`" in result if body is None else result == body
 
 
 async def test_a_sent_list_without_the_searched_item_is_ambiguous_but_an_empty_element_is_not():
