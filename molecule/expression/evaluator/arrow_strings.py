@@ -69,7 +69,8 @@ def _digits(term: Term, columns: Mapping[str, Column]) -> Array:
             return text(f"-{value}")
         case Term(Form.OPERATOR, "?:", _, (then, otherwise)):
             return _digits(term._replace(text="?", operands=(then, then, otherwise)), columns)
-        case Term(Form.OPERATOR, "?", _, (condition, then, otherwise)):
+        # Unless the test guards its own value, text that spells zero is an error.
+        case Term(Form.OPERATOR, "?", _, (condition, then, otherwise)) if condition[:2] == then[:2]:
             tested = _strings(condition, columns, as_test=True).fill_null(text(""))
             is_true = pc.not_equal(tested, text(""))
             return pc.if_else(is_true, _digits(then, columns), _digits(otherwise, columns))

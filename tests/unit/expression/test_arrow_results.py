@@ -52,6 +52,11 @@ def test_results_equal_those_of_single_documents(source):
     assert evaluated > 30
 
 
+def test_a_condition_that_may_spell_zero_is_left_to_single_documents():
+    rows = Rows(1, {"a": as_arrow(Column(["2"])), "b": as_arrow(Column(["0"]))})
+    assert compile_one("$round_half_up(b ? a : 0, 2)", ENGINE).program.run_in_arrow(rows) is None
+
+
 @pytest.mark.parametrize(
     "other",
     [
