@@ -169,10 +169,7 @@ def check_date(name: str, text: str, kind: Temporal) -> None:
 
 def may_lack_zone(column: Column) -> bool:
     """Return False if every string of a column certainly ends with an offset."""
-    content = column.json
-    if content.count(b'+00:00"') * 2 == content.count(b'"'):
-        return False
-    return _END_WITHOUT_OFFSET.search(content) is not None
+    return _END_WITHOUT_OFFSET.search(date_forms.outline(column)) is not None
 
 
 def needs_zone(name: str, text: str) -> bool:

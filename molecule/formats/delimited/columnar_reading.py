@@ -131,6 +131,7 @@ class BlockReader:
     def between(self, rows: Iterable[Row]) -> Iterator[Row | Block]:
         """Yield the rows, and blocks in place of as many of them as possible."""
         lines, count, pause, resume_line = self._lines, _LINES_MAX, _LINES_MIN, 0
+        at_least = max(self._held, FOOTER_ROWS_MAX) + 1
         for row in rows:
             yield row
             if row[0] != lines.number or row[0] < resume_line or self._table.further.follows_blank:
@@ -138,7 +139,7 @@ class BlockReader:
             while count >= _LINES_MIN:
                 if count > _LINES_MAX:
                     lines.fill(count + self._held, _ARROW_BYTES_MAX)
-                block = self._block(lines.peek(count + self._held, at_least=self._held + 1))
+                block = self._block(lines.peek(count + self._held, at_least=at_least))
                 if block is None:
                     count //= 4
                     continue

@@ -52,6 +52,13 @@ def test_blocks_hold_the_records_of_the_row_reader(seed):
     assert outcome(read_long, content, layout, charset) == (expected, True)
 
 
+def test_rows_that_end_with_an_empty_field_stay_in_blocks_wherever_a_chunk_ends():
+    content = ("n,a,note\n" + "".join(f"{n},é,\n" for n in range(2_000))).encode()
+    chunks = [content[at : at + 999] for at in range(0, len(content), 999)]
+    records = read_long(chunks, ReadOptions("csv", "utf-8"))
+    assert sum(not isinstance(one, RecordBlock) for one in records) <= 5
+
+
 @pytest.mark.parametrize(
     ("cell", "total", "count"),
     [("1.5", "600", 400), ("1.500", "600.000,0", 400), ("1,5", "600", 400), ("1.5", "601", 401)],

@@ -53,9 +53,16 @@ def is_iso(text: str) -> bool:
 def are_iso(column: Column, kind: Temporal) -> bool:
     """Return whether a column of strings has only nulls and the most common forms."""
     form = _ISO_TIME if kind is Temporal.TIME else _ISO
-    # With 9 for every digit, a column has only a few distinct values.
-    outlines = set(column.json.translate(_ALL_NINES)[1:-1].split(b",")) - {b"null"}
-    return all(form.fullmatch(one.decode().removeprefix('"').removesuffix('"')) for one in outlines)
+    distinct = set(outline(column)[1:-1].split(b",")) - {b"null"}
+    return all(form.fullmatch(one.decode().removeprefix('"').removesuffix('"')) for one in distinct)
+
+
+def outline(column: Column) -> bytes:
+    """Return a column's JSON with 9 for every digit. If all values are then equal, it has one."""
+    content = column.json.translate(_ALL_NINES)[1:-1] + b","
+    first = content[: content.index(b",") + 1]
+    is_uniform = content == first * (len(content) // len(first))
+    return b"[%b]" % (first if is_uniform else content)[:-1]
 
 
 def is_allowed(text: str, kind: Temporal, *, has_any_year: bool) -> bool:
