@@ -39,6 +39,7 @@ from molecule.node.clocks.cluster_clock import ClusterClock, wall_ms
 from molecule.node.documents.package_cache import PackageCache, StoredPackages
 from molecule.node.leader import standby_barrier
 from molecule.node.leader.connection_tests import cluster_tester, worker_tester
+from molecule.node.leader.copied_hub import DirectoryStamp
 from molecule.node.leader.service import LeaderService
 from molecule.node.leader.trigger_health import TriggerHealthClient
 from molecule.node.membership.auto_admission import AutoAdmission
@@ -244,6 +245,7 @@ class Runtime:
             leader_report=lambda: self._agent.core.cluster_disk_level,
             is_out_of_service=lambda: bool(self._agent.core.draining.unhealthy),
         )
+        self._stamp = DirectoryStamp.of(opened.folder) if config.hub is not None else None
         self._leader = LeaderService(
             node=config.id,
             life=self._launch.life,
@@ -258,6 +260,7 @@ class Runtime:
             purger=self._retention.purges,
             on_metrics=self.metrics.workers.add_from_node,
             reroutes=config.network.rerouting,
+            stamp=self._stamp,
             voters=lambda: self._addresses.voters,
         )
 
@@ -634,6 +637,7 @@ class Runtime:
                 group.create_task(self._keyed_scanner.run())
                 group.create_task(self._token_expiry.run())
                 group.create_task(self._version_holds.run())
+                group.create_task(self._store_stamp())
                 group.create_task(self._network.monitor.run())
                 group.create_task(self._opened.failed())
                 group.create_task(follow_master_key(self._vault, self._opened.storage_key))
@@ -642,6 +646,15 @@ class Runtime:
             await self._server.stop()
             await self._driver.stop()
             await self._channels.close()
+
+    async def _store_stamp(self) -> None:
+        if self._stamp is not None:
+            await self._stamp.store(
+                lambda: self._replica.state,
+                # Only a leader whose claim has committed answers heartbeats.
+                lambda: self._agent.core.epoch > 0,
+                self._forwarder.propose,
+            )
 
     async def _track_snapshots(self) -> None:
         async for mark in self._replica.flush_loop():

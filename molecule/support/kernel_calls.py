@@ -12,6 +12,7 @@ import signal
 import struct
 import sys
 from functools import cache
+from pathlib import Path
 from typing import Final
 
 # System calls added since Linux 5.1 have the same number on every architecture.
@@ -21,6 +22,10 @@ _CLOSE_ON_EXEC: Final = 1
 _SCHED_SETATTR: Final = {"x86_64": 314, "aarch64": 274}
 _SCHED_ATTR: Final = struct.Struct("IIQiIQQQ")
 """Size, policy, flags, nice value, priority, runtime (the slice in ns), deadline and period."""
+_AT_FDCWD: Final = -100
+_STATX_BTIME: Final = 0x800
+_STATX: Final = struct.Struct("I76xqI164x")
+"""The mask of the fields that are filled, and the seconds and nanoseconds of the creation time."""
 
 
 def pidfd_open(pid: int) -> int:
@@ -43,6 +48,16 @@ def memfd_create(name: str) -> int:
     if hasattr(os, "memfd_create"):
         return os.memfd_create(name)
     return _checked(_libc().memfd_create(name.encode(), _CLOSE_ON_EXEC))
+
+
+def creation_time_ns(path: Path) -> int:
+    """Return when a file was created, or 0 if the system does not tell."""
+    result = ctypes.create_string_buffer(_STATX.size)
+    statx = getattr(_libc(), "statx", None)
+    if statx is None or statx(_AT_FDCWD, os.fsencode(path), 0, _STATX_BTIME, result) != 0:
+        return 0
+    mask, seconds, nanoseconds = _STATX.unpack(result.raw)
+    return int(seconds * 10**9 + nanoseconds) if mask & _STATX_BTIME else 0
 
 
 def release_free_memory() -> None:

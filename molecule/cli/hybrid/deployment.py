@@ -306,7 +306,7 @@ def _print_rollout(view: Any) -> None:
     scope = f"--environment {view['environment']}"
     if held := view.get("held_on_hub"):
         print(
-            f"\nhub: the triggers of {', '.join(held)} would repeat the work of a site, so they "
+            f"\nhub: the triggers of {', '.join(held)} may repeat the work of a site, so they "
             f"are held; run `molecule site start hub {scope} --from now` (or `beginning`)"
         )
     for each in view.get("dropped", ()):

@@ -47,7 +47,7 @@ def on_new_hold(
 ) -> Iterator[c.AccessChange]:
     """Yield the changes that hold the hub's own triggers which have since moved to the site.
 
-    A hub that starts from a copy of its disk has no restore that would hold them.
+    A hub that starts from a snapshot of its whole disk has no earlier sign that it went back.
     """
     for each in state.deployed_in(environment):
         at_site = inventory.processes.get(each.process)

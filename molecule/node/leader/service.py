@@ -45,6 +45,7 @@ from molecule.node.leader import (
 )
 from molecule.node.leader.connection_router import ConnectionRouter
 from molecule.node.leader.connection_tests import ConnectionTestCoordinator
+from molecule.node.leader.copied_hub import DirectoryStamp
 from molecule.node.leader.deadline_checker import DeadlineChecker
 from molecule.node.leader.decisions import Delivery, LeaderCore
 from molecule.node.replication.proposer import Proposer
@@ -144,7 +145,9 @@ class LeaderService:
         on_metrics: Callable[[str, w.Measured], None] = lambda _node, _measured: None,
         voters: Callable[[], Collection[str]] = tuple,
         reroutes: bool = True,
+        stamp: DirectoryStamp | None = None,
     ) -> None:
+        self._stamp = stamp
         self._on_metrics = on_metrics
         self._voters = voters
         self._reroutes = reroutes
@@ -357,6 +360,8 @@ class LeaderService:
                 self._clock.claim(state_ms=self._replica.state.time_ms)
                 command = c.Command(version=1, claim_leadership=claim)
                 waits = hub_wait.start_commands(self._replica.state, self._leaderless_ms(claim))
+                if self._stamp is not None:
+                    waits += self._stamp.hold_commands(self._replica.state)
                 outcome = (await self._proposer.propose([command, *waits])).outcomes[0]
                 if isinstance(outcome, Applied) and self._term == term:
                     return Epoch(outcome.value)

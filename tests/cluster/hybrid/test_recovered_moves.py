@@ -85,19 +85,34 @@ async def test_a_recovery_starts_from_what_the_sites_run(tmp_path):
             await pays_the_next_invoice_once(erp)
 
 
-async def test_the_process_list_includes_a_site_that_was_attached_after_the_backup(tmp_path):
+async def test_a_copied_hub_holds_its_own_trigger_and_lists_a_site_that_was_attached_later(
+    tmp_path,
+):
     async with Hybrid(tmp_path, {"north": Spec(), "south": Spec()}) as hybrid:
         hub = hybrid.hub
         await attach(hybrid, "prod", sites=["north"])
         await hub.deployed(Erp(tmp_path).repository("prod", pay={}), "prod")
+        (tmp_path / "own").mkdir()
+        own = Erp(tmp_path / "own")
+        await hub.deployed(own.repository("own", central={}), "own")
+        await own.until_paid("central", [1, 2])
         await rollout(hybrid, "prod", "complete")
         async with stopped(hybrid) as data:
             shutil.copytree(data, tmp_path / "copy", ignore=shutil.ignore_patterns("*.sock"))
         await attach(hybrid, "prod", sites=["north", "south"])
         await rollout(hybrid, "prod", "complete", south="deployed")
+        assert (await hub.get(f"{API}/environments/own/rollout")).status_code == 404
         async with stopped(hybrid) as data:
             shutil.rmtree(data)
             shutil.copytree(tmp_path / "copy", data)
+            own.run("INSERT INTO invoices VALUES (3)")
         await differences(hub, {"south/prod": {"attachment", "process pay"}})
-        (row,) = (await hub.read("processes"))["items"]
+        (row,) = (one for one in (await hub.read("processes"))["items"] if one["process"] == "pay")
         assert [each["site"] for each in row["sites"]] == ["north", "south"]
+
+        assert (await hub.read("environments/own/rollout"))["held_on_hub"] == ["central"]
+        assert own.paid("central") == [1, 2]
+        start = ("site", "start", "hub", "--environment", "own", "--from", "beginning")
+        code, printed = await cli(hub, *start)
+        assert code == 0, printed
+        await own.until_paid("central", [1, 2, 3])
