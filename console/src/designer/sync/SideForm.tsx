@@ -22,6 +22,12 @@ const COMMON: Record<string, FieldSchema> = {
     description:
       'Computed from the other side’s record, and never updated. Put a fixed text in quotes: `"open"`.',
   },
+  write_only: {
+    label: "Fields that are not read back",
+    "x-kind": "texts",
+    description:
+      "Further values or deletion marks that the application never shows as written, such as a password.",
+  },
   steps: { isHidden: true },
 };
 
