@@ -35,6 +35,7 @@ from molecule.engine.flow.completeness import delivered_claims, set_aside_rows
 from molecule.engine.flow.failures import (
     compensation,
     dead_letter_parents,
+    redriven_rows,
     redriven_variables,
     unknown_results,
 )
@@ -253,6 +254,7 @@ class Interpreter:
         else:
             _check_ids(run)
             row_identity.renew_keys(run)
+            redriven_rows.restore(run, event.documents)
             if not persistent_variables.start_loading(run):
                 _place_inputs(run)
         environment_values.start(run)

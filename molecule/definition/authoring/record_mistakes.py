@@ -43,6 +43,14 @@ def warn(definition: ProcessDefinition, findings: Findings) -> None:
     if unchecked := row_checks.unchecked_mark(definition):
         mark, reason = unchecked
         findings.warnings += row_marks.question(reason).about(definition, mark)
+    if request := row_checks.unchecked_request(definition):
+        what = (
+            "the trigger cannot read a row again, so a row that is cancelled or corrected during "
+            "an outage is sent as first read"
+        )
+        hint = "use a watch or a query that Molecule can repeat"
+        question = Question(WarningCode.STALE_RECORD, what, hint, "every state must be sent")
+        findings.warnings += question.about(definition, request)
     relevant = [x for x in steps if record_risks.is_request(x) or x.capabilities.offers_choice]
     source = own_source.find(definition) if relevant else None
     for step in relevant:

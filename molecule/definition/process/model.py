@@ -557,11 +557,18 @@ class RowCheck:
 
     steps: tuple[StepNode, ...]
     """The read, and any steps that split its response into rows."""
-    waits: frozenset[str]
-    after_waits: frozenset[str]
+    waits: frozenset[str] = frozenset()
+    after_waits: frozenset[str] = frozenset()
     """The steps that get only confirmed rows once one of `waits` has ended."""
-    after_outages: frozenset[str]
+    after_outages: frozenset[str] = frozenset()
     """The steps that send only confirmed rows after any long delay."""
+    after_stalls: frozenset[str] = frozenset()
+    """The steps whose documents a new read confirms only all together, if it can be repeated."""
+    single: frozenset[str] = frozenset()
+    """The steps whose documents each come from one row."""
+    is_repeatable: bool = False
+    reports_removals: bool = False
+    """Whether a document may say that a row is missing, so that a new row contradicts it."""
     mark: RowMark | None = None
 
 

@@ -77,6 +77,8 @@ class FrameDecoder:
         sequence.incomplete_steps = frozenset(tree.get("incomplete_steps", ()))
         if "unmapped" in tree:
             sequence.unmapped = {place: self.documents(part) for place, part in tree["unmapped"]}
+        if "read_at" in tree:
+            sequence.read_at_ms = dict(tree["read_at"])
         if "records" in tree:
             sequence.records = {step: self.documents(part) for step, part in tree["records"]}
         if self.variables is not None:

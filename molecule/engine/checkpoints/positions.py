@@ -219,8 +219,9 @@ def restore(
     run.ledger.keyed = dict(tree.get("keyed", ()))
     run.held.add(tree.get("held"))
     run.delivered = {step: reader.documents(rows) for step, rows in tree.get("delivered", ())}
-    for path, rows in tree.get("source_rows", ()):
-        run.source_rows[path] = SourceRows.restore(rows, reader.documents)
+    for path, rows in tree.get("source_rows", ()) if run.facts.checks_rows else ():
+        source = SourceRows.restore(rows, reader.documents, run.facts.submitted_at_ms)
+        run.source_rows[path] = source
     run.key_renewal = tree.get("key_renewal")
     if "message_writes" in tree:
         run.message_writes.restore(tree["message_writes"])
@@ -348,6 +349,8 @@ class _FrameEncoder:
             tree["records"] = self._named(sequence.records)
         if self.has_unmapped_rows and (unmapped := mapped_documents.to_checkpoint(sequence)):
             tree["unmapped"] = self._named(unmapped)
+        if sequence.read_at_ms:
+            tree["read_at"] = list(map(list, sequence.read_at_ms.items()))
         if sequence.error is not None:
             tree["error"] = sequence.error.to_dict()
         if sequence.dropped:

@@ -30,6 +30,7 @@ from molecule.engine.flow.failures import (
     error_catching,
     lone_failures,
     mapped_documents,
+    redriven_rows,
     split_records,
     unknown_results,
 )
@@ -285,6 +286,7 @@ def _dead_letter(
             letter = unknown_results.marked(run, sequence, letter)
         run.dead_letter(letter, failure, stood_at=node.path, counts=counts)
         mapped_documents.on_dead_letter(run, sequence, document)
+        redriven_rows.on_dead_letter(run, node, document)
         return
 
     def store_record(holder: Sequence) -> None:
@@ -292,6 +294,7 @@ def _dead_letter(
             letter = dead_letter_parents.attach(run, holder, record)
             run.dead_letter(letter, failure, stood_at=split, counts=counts)
             mapped_documents.on_dead_letter(run, holder, record)
+            redriven_rows.on_dead_letter(run, node, record)
             body_retries.on_dead_letter(holder, record)
             mark_lost(holder, record)
 

@@ -18,7 +18,7 @@ from molecule.definition.process.model import StepNode
 from molecule.engine.flow import early_return, step_contexts, step_outcomes
 from molecule.engine.flow import quoted_secrets as stored_quotes
 from molecule.engine.flow.completeness.incomplete_lists import mark_missing
-from molecule.engine.operations import dispatch_results, file_path_conflicts
+from molecule.engine.operations import dispatch_results, file_path_conflicts, source_checks
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.events import StoredSignal
 from molecule.engine.protocol.failures import Failure
@@ -74,6 +74,8 @@ def iteration_sequence(run: Run, block: Foreach, item: DocumentList, name: str) 
         head["key_renewal"] = run.key_renewal
     if run.ledger.keyed:
         head["keyed"] = dict(run.ledger.keyed)
+    if stalled := source_checks.stalled_reads(run, sequence):
+        head["stalled"] = stalled
     if run.variables is not None:
         head["variables"] = run.variables.pack()
     listed = [Document(HEADER_ID, head), *item, *_parents(run, sequence, item)]
@@ -90,7 +92,7 @@ def unpack_input(run: Run, documents: SequenceOf[Document]) -> tuple[Document, .
     error = failures.from_dict(head["error"]) if head["error"] else None
     dead_letters = run.dead_letter_count = head["letters"]
     run.parent_context = ParentContext(
-        tuple(head["rounds"]), error, dead_letters, is_redrive=head["not_kept"]
+        tuple(head["rounds"]), error, dead_letters, head["not_kept"], tuple(head.get("stalled", ()))
     )
     run.key_renewal = head.get("key_renewal")
     stored_quotes.add(run, head)
@@ -129,6 +131,8 @@ def pack_result(
         head["failure_share"] = run.failure_share.encode()
     if run.held:
         head["held"] = run.held.encode()
+    if stalled := [path for path, one in run.source_rows.items() if one.stalled_at_ms]:
+        head["stalled"] = stalled
     if run.caught_errors:
         head["caught_errors"] = run.caught_errors
     if run.first_failure is not None:
@@ -188,6 +192,7 @@ def _unpack_result(run: Run, sequence: Sequence, signal: StoredSignal) -> Docume
     stored_quotes.add(run, header)
     run.ledger.add(header.get("tally"))
     run.held.add(header.get("held"))
+    source_checks.on_child_ended(run, header.get("stalled", ()))
     run.caught_errors += header.get("caught_errors", 0)
     if run.first_failure is None and "first_failure" in header:
         run.first_failure = failures.from_dict(header["first_failure"])

@@ -416,6 +416,8 @@ def on_performed(run: Run, frame: Effects, event: RequestPerformed) -> None:
     """Handle a successful reply from the target system."""
     operation_progress.time_reply(frame, event.duration_us)
     outages.end(run, frame)
+    if run.source_rows:
+        source_checks.on_performed(run, frame)
     _record_detail(frame, event.reply.detail)
     run.quoted.update(event.quoted)
     for key in event.reply.cluster_effects:

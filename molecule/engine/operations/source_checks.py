@@ -1,5 +1,8 @@
 """Repeat a read after a wait or a long outage, and set aside the rows that it does not confirm.
 
+If the read cannot be repeated, nothing confirms them. Such rows are set aside only if the execution
+has stood still, so that a failover does not end a long load.
+
 A read is also repeated before its rows are marked as delivered, and a changed row stays unmarked.
 
 `record_safety/row_checks.py` plans where that happens. The new read runs outside the execution's
@@ -19,7 +22,7 @@ from typing import Final
 from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.data.lists.document_lists import DocumentList, lineage
 from molecule.definition.analysis.record_safety import row_checks
-from molecule.definition.analysis.record_safety.record_risks import PACING_MS_MAX
+from molecule.definition.analysis.record_safety.record_risks import PACING_MS_MAX, is_long_wait
 from molecule.definition.process.model import OnError, RowCheck
 from molecule.engine.flow import selection, step_outcomes
 from molecule.engine.protocol.failures import Failure
@@ -27,7 +30,7 @@ from molecule.engine.protocol.instructions import StepNote
 from molecule.engine.state import volatile_fields
 from molecule.engine.state.frames import Effects, Paused, Sequence
 from molecule.engine.state.run_state import Run
-from molecule.engine.state.source_rows import SourceRows
+from molecule.engine.state.source_rows import OUTAGE_MS_MIN, SourceRows
 from molecule.expression.field_paths import FieldPath
 from molecule.model.codec import payload
 from molecule.model.document import Document, is_batch
@@ -35,8 +38,6 @@ from molecule.model.effect import ErrorClass
 from molecule.model.naming.ids import DocumentId
 
 CHANGED_CODE: Final = "row_changed"
-_OUTAGE_MS_MIN: Final = 600_000
-"""A failover or a few retries take less."""
 _MARK_CHECK_MS_MIN: Final = 100
 _MARK_CHECK_FACTOR: Final = 10
 """A loop that marks row by row spends at most a tenth of its time on new reads."""
@@ -49,11 +50,15 @@ def keep_rows(run: Run, sequence: Sequence) -> None:
     """Keep the output of the sequence's previous step, if those are the rows of a read."""
     previous = sequence.steps[sequence.index - 1].path if sequence.index else ""
     for check, source in list(_reads(run)):
-        if source.rows is not None or check.steps[-1].path != previous:
+        if source.inputs is None or source.rows is not None or check.steps[-1].path != previous:
             continue
-        source.rows = sequence.documents
-        if not source.rows:
+        rows, is_compared = sequence.documents, check.after_waits or check.after_outages
+        if not rows:
             del run.source_rows[check.steps[0].path]
+        elif rows.has_batches and not (is_compared or check.mark):
+            source.inputs = None  # Checkpoints would store a whole table for a few changes.
+        else:
+            source.rows = rows
 
 
 def keep_watched_rows(run: Run, inputs: Collection[Document]) -> None:
@@ -64,11 +69,31 @@ def keep_watched_rows(run: Run, inputs: Collection[Document]) -> None:
     # An operator may have submitted the input, which then has no row.
     names = (value_at(one.properties, (TRIGGER_PROPERTY, "name")) for one in inputs)
     if definition.trigger.type in names or any(map(is_batch, inputs)):
-        # A repair has made its own comparison, which an operator may have overruled.
-        read_at_ms = facts.submitted_at_ms if facts.execution == facts.origin else run.now_ms
+        # A repair has made its own comparison when it was submitted.
         run.source_rows[row_checks.WATCH] = SourceRows(
-            DocumentList(), read_at_ms, DocumentList(inputs), is_delayed=True
+            DocumentList(), facts.submitted_at_ms, DocumentList(inputs), is_delayed=True
         )
+
+
+def on_performed(run: Run, frame: Effects) -> None:
+    """Note that the execution makes progress, unless it has only checked an earlier request."""
+    for source in () if frame.node.config.in_verify else run.source_rows.values():
+        source.note_time(run.now_ms)
+        source.worked_at_ms, source.is_idle = run.now_ms, False
+
+
+def stalled_reads(run: Run, sequence: Sequence) -> list[str]:
+    """Return the reads of a sequence's documents since which the execution has stood still."""
+    reads = run.source_rows.items()
+    return [path for path, one in reads if one.read_time_ms(path, sequence) < one.stalled_at_ms]
+
+
+def on_child_ended(run: Run, stalled: Collection[str]) -> None:
+    """Note a child execution's work, or the outage that has also delayed the later children."""
+    for path, source in run.source_rows.items():
+        source.worked_at_ms = run.now_ms
+        if path in stalled:
+            source.stalled_at_ms = run.now_ms
 
 
 def on_wait_ended(run: Run, frame: Paused, *, is_timer: bool) -> None:
@@ -78,6 +103,9 @@ def on_wait_ended(run: Run, frame: Paused, *, is_timer: bool) -> None:
     for check, source in _reads(run):
         if frame.node.path in check.waits:
             source.has_waited, source.checked_at_ms = True, 0
+        if is_long_wait(frame.node):
+            # The deployment has already asked about a wait that no new read can follow.
+            source.worked_at_ms = run.now_ms
 
 
 def holds_back_step(run: Run, sequence: Sequence) -> bool:
@@ -85,7 +113,9 @@ def holds_back_step(run: Run, sequence: Sequence) -> bool:
     node = sequence.steps[sequence.index]
     for check, source in _reads(run):
         is_mark = check.mark is not None and check.mark.path == node.path
-        if is_mark and source.rows and _holds_back_mark(run, sequence, check, source):
+        # A dead letter of combined rows does not hold them.
+        has_rows = source.rows or (source.inputs is None and run.facts.begins_at)
+        if is_mark and has_rows and _holds_back_mark(run, sequence, check, source):
             return True
     reads = [one for one in _reads(run) if node.path in one[0].after_waits and one[1].has_waited]
     if _waits_for_read(run, reads, sequence):
@@ -93,9 +123,9 @@ def holds_back_step(run: Run, sequence: Sequence) -> bool:
     if reads:
         # The next owner must not compare rows that this one has already sent or marked.
         run.progress.results += 1
-    if not any(source.outdated for _, source in reads):
+    if not any(source.outdated or source.inputs is None for _, source in reads):
         return False
-    return _remove(run, sequence, partial(_failure, reads), OnError.DEAD_LETTER)
+    return _remove(run, sequence, partial(_failure, reads, node.path), OnError.DEAD_LETTER)
 
 
 def _holds_back_mark(run: Run, sequence: Sequence, check: RowCheck, source: SourceRows) -> bool:
@@ -108,18 +138,20 @@ def _holds_back_mark(run: Run, sequence: Sequence, check: RowCheck, source: Sour
         source.checked_at_ms = 0
         run.fail_step(sequence, replace(source.problem, step=node.path))
         return True
-    if not source.changed:
+    if not source.changed and source.inputs is not None:
         return False
     message = (
         f"a row has changed since step {check.steps[0].path} read it, so it stays unmarked for the "
         "next run; if that happens in every run, remove the column that depends on the time, or "
         "add `accept_warnings: [stale_record]` to this step"
     )
+    if source.inputs is None:
+        message = "the redrive cannot read its rows again, so they stay unmarked for the next run"
     failure = Failure(ErrorClass.DATA, CHANGED_CODE, message)
-    is_combined = check.mark is not None and check.mark.is_combined
+    is_all = source.inputs is None or (check.mark is not None and check.mark.is_combined)
 
     def failure_of(document: Document) -> Failure | None:
-        is_changed = is_combined or not source.changed.isdisjoint(lineage(document.id))
+        is_changed = is_all or not source.changed.isdisjoint(lineage(document.id))
         return failure if is_changed else None
 
     # A dead letter would be wrong here, because its redrive would mark the row.
@@ -156,20 +188,30 @@ def holds_back_request(run: Run, frame: Effects) -> bool | Failure:
     may_be_done = may_be_done or (run.taken_over_at_ms > 0 and not frame.needs_intent)
     if (may_be_done and not frame.is_known_not_done) or frame.batching or frame.joint:
         return False
-    reads = [
-        (check, source)
-        for check, source in _reads(run)
-        if frame.node.path in check.after_outages
-        if source.has_waited
-        or (source.is_delayed and run.now_ms - source.read_at_ms >= _OUTAGE_MS_MIN)
-    ]
+    reads = [one for one in _reads(run) if _is_late(run, frame, *one)]
     if not reads:
         return False
     # Reading a long list every minute would leave little time to send it.
     is_long = any(source.rows and source.rows.count > _LONG_LIST_ROWS for _, source in reads)
-    return _waits_for_read(run, reads, frame, _OUTAGE_MS_MIN if is_long else PACING_MS_MAX) or (
-        _failure(reads, frame.sequence.documents[frame.next]) or False
+    return _waits_for_read(run, reads, frame, OUTAGE_MS_MIN if is_long else PACING_MS_MAX) or (
+        _failure(reads, frame.node.path, frame.sequence.documents[frame.next]) or False
     )
+
+
+def _is_late(run: Run, frame: Effects, check: RowCheck, source: SourceRows) -> bool:
+    """Return whether the request needs a confirmation of its rows."""
+    if frame.node.path in check.after_outages:
+        if source.has_waited:
+            return True
+        if source.inputs is not None:
+            return source.is_delayed and run.now_ms - source.read_at_ms >= OUTAGE_MS_MIN
+    elif frame.node.path not in check.after_stalls:
+        return False
+    read_at_ms = source.read_time_ms(check.steps[0].path, frame.sequence)
+    source.note_time(run.now_ms)
+    # Other documents may have gone on while this one was in doubt.
+    was_in_doubt = frame.is_known_not_done and run.now_ms - read_at_ms >= OUTAGE_MS_MIN
+    return was_in_doubt or read_at_ms < source.stalled_at_ms
 
 
 def set_aside(
@@ -218,7 +260,7 @@ def on_read(run: Run, frame: Effects, result: DocumentList | Failure) -> list[Se
 
 
 def _starts_probe(run: Run, check: RowCheck, source: SourceRows, current: DocumentList) -> bool:
-    """Read once more if no row is confirmed, because a field may differ in every read."""
+    """Read once more if no row is confirmed, because a field may hold the time of the read."""
     stored = source.rows or DocumentList()
     if not current or len(source.outdated) < stored.count:
         return False
@@ -244,7 +286,8 @@ def _waits_for_read(
     run: Run, reads: Iterable[_Read], waiter: Sequence | Effects, valid_ms: int = PACING_MS_MAX
 ) -> bool:
     for check, source in reads:
-        if source.checked_at_ms and run.now_ms - source.checked_at_ms <= valid_ms:
+        is_checked = source.checked_at_ms and run.now_ms - source.checked_at_ms <= valid_ms
+        if is_checked or source.inputs is None:
             continue
         reading = source.reading or _start_read(run, check, source)
         if waiter not in source.waiting:
@@ -256,7 +299,7 @@ def _waits_for_read(
 
 
 def _start_read(run: Run, check: RowCheck, source: SourceRows) -> Effects:
-    inputs = _with_new_ids(source.inputs)
+    inputs = _with_new_ids(source.inputs or ())
     steps, stored = row_checks.repeated_steps(check, ()), source.rows or DocumentList()
     holder = Sequence(steps, inputs)
     holder.inner = source.reading = frame = Effects(holder, steps[0], verify_tries=source.tries)
@@ -298,7 +341,8 @@ def _compare(run: Run, check: RowCheck, source: SourceRows, current: DocumentLis
         else:
             source.outdated.add(row.id)
             keys.add(digest(row, key))
-    if not key or not (keys or unmatched.total()):
+    source.has_new_rows = unmatched.total() > 0
+    if not key or not (keys or source.has_new_rows):
         return
     # A change can move a row behind a query's limit. A request may lease its rows instead.
     if not (check.steps[0].spec.reads_current and current.count >= stored.count):
@@ -330,19 +374,29 @@ def value_at(value: object, path: FieldPath) -> object:
     return value
 
 
-def _failure(reads: Iterable[_Read], document: Document) -> Failure | None:
+def _failure(reads: Iterable[_Read], step: str, document: Document) -> Failure | None:
     for check, source in reads:
-        if source.outdated.isdisjoint(lineage(document.id)):
-            continue
         path = check.steps[0].path
         read = "the trigger" if path == row_checks.WATCH else f"step {path}"
-        if source.problem is not None:
+        if source.inputs is None:
+            what = f"the row is late, and {read} cannot read it again"
+        elif not _is_outdated(check, source, step, document):
+            continue
+        elif source.problem is not None:
             what = f"{read} could not read the row again after the wait ({source.problem.message})"
-        else:
+        elif step in check.single:
             what = f"the row has changed or left its source since {read} read it"
+        else:
+            what = f"the list from which this document was made has changed since {read} read it"
         message = (
             f"{what}, so it was not sent; discard this dead letter if the source is right, or use "
             "`molecule repair --rows stored` if the row is still owed as it was"
         )
         return Failure(ErrorClass.DATA, CHANGED_CODE, message)
     return None
+
+
+def _is_outdated(check: RowCheck, source: SourceRows, step: str, document: Document) -> bool:
+    if step in check.single:
+        return not source.outdated.isdisjoint(lineage(document.id))
+    return bool(source.outdated) or (check.reports_removals and source.has_new_rows)

@@ -166,11 +166,11 @@ def rewind(run: Run) -> int:
     run.failure, run.note_count = None, 0
     run.outage_limits.clear()
     run.blamed_records.clear()
-    run.source_rows.clear()  # A repair makes its own comparison, which an operator may overrule.
+    run.source_rows = {path: one.for_resume() for path, one in run.source_rows.items()}
     run.pinned_values = DocumentList()  # Corrected values apply to the resumed steps.
     current: list[str] = []
     for sequence in list(walk(run.roots[0])):
-        sequence.dropped = False
+        sequence.dropped, sequence.read_at_ms = False, {}
         inner = sequence.inner
         # A streaming step includes the `foreach` after it.
         end = sequence.index + 1 + (len(inner.steps) if isinstance(inner, Streamed) else 0)

@@ -51,6 +51,7 @@ CATCH: Final = "catch."
 """The prefix of catch path names, which is followed by a number."""
 FINALLY: Final = "finally"
 _NO_RECORDS: Final[Mapping[str, DocumentList]] = MappingProxyType({})
+_NO_TIMES: Final[Mapping[str, int]] = MappingProxyType({})
 
 
 @dataclass(slots=True, eq=False)
@@ -97,6 +98,8 @@ class Sequence:
     """The later steps that need records which a reader has set aside (`unread_records.py`)."""
     unmapped: Mapping[str, DocumentList] = _NO_RECORDS
     """The rows that a mapping has replaced, by place (`flow/failures/mapped_documents.py`)."""
+    read_at_ms: Mapping[str, int] = _NO_TIMES
+    """When each read in a loop first ran for these documents (`operations/source_checks.py`)."""
 
     def __post_init__(self) -> None:
         self.is_incomplete = self.is_incomplete or (

@@ -164,6 +164,8 @@ class ParentContext:
     """The parent's number of dead letters when the child started."""
     is_redrive: bool = False
     """Whether the documents' parents are unknown because they come from a dead letter."""
+    stalled_reads: tuple[str, ...] = ()
+    """The reads whose rows an outage has delayed before the child started."""
 
 
 @dataclass(slots=True)
@@ -543,11 +545,18 @@ class Run:
         self.ready.append(sequence)
 
     def _keep_inputs(self, sequence: Sequence) -> None:
-        """Keep the inputs of a read that may be repeated, unless they are a long list."""
+        """Keep the time of a read, and the inputs that repeat it unless they are a long list."""
         path, inputs = sequence.steps[sequence.index].path, sequence.documents
-        is_checked = path in self.process.definition.row_checks
-        if is_checked and not inputs.has_batches and sequence.count == len(inputs):
-            self.source_rows[path] = SourceRows(inputs, self.now_ms)
+        if (check := self.process.definition.row_checks.get(path)) is None:
+            return
+        if check.is_repeatable:
+            is_short = not inputs.has_batches and sequence.count == len(inputs)
+            self.source_rows[path] = SourceRows(inputs if is_short else None, self.now_ms)
+            return
+        self.source_rows.setdefault(path, SourceRows(None, self.now_ms))
+        while isinstance(block := sequence.parent, Scope) and path not in sequence.read_at_ms:
+            sequence.read_at_ms = {**sequence.read_at_ms, path: self.now_ms}
+            sequence = block.sequence
 
     def _is_counted_elsewhere(self, sequence: Sequence) -> bool:
         """Return True if the step's output repeats that of a streamed or distributed `foreach`."""

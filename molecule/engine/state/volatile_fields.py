@@ -1,10 +1,14 @@
-"""Find the fields that differ in every read, such as its time, and so show no change of a row.
+"""Find the fields that hold the time of a read, and so show no change of a row.
+
+Invariant: such a field has only timestamps, and all of them advance from one read to the next. An
+amount or a state is never ignored, however often it changes.
 
 A path here passes through a list without naming an element.
 """
 
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Sequence
+from datetime import datetime
 from typing import NamedTuple
 
 from molecule.expression.field_paths import FieldPath
@@ -12,13 +16,13 @@ from molecule.model.codec import payload
 
 
 class Probe(NamedTuple):
-    """The first rows of a read, and their fields that had no value in common with the last one."""
+    """The first rows of a read, and their timestamps that have advanced since the last one."""
 
     rows: Sequence[object]
     fields: set[FieldPath]
 
     def confirmed(self, next_rows: Sequence[object]) -> set[FieldPath]:
-        """Return those of the fields that differ again in the read that follows immediately."""
+        """Return those of the fields that advance again in the read that follows immediately."""
         fields = self.fields & suspect(self.rows, next_rows).fields
         before, after = (
             Counter(payload.encode_value(without(row, fields)) for row in rows)
@@ -30,9 +34,23 @@ class Probe(NamedTuple):
 
 
 def suspect(earlier: Sequence[object], later: Sequence[object]) -> Probe:
-    """Return the probe for the fields that have no value in common in two reads."""
+    """Return the probe for the fields whose times are all later in the second of two reads."""
     old, new = _values(earlier), _values(later)
-    return Probe(later, {path for path in old.keys() & new if old[path].isdisjoint(new[path])})
+    return Probe(later, {path for path in old.keys() & new if _advances(old[path], new[path])})
+
+
+def _advances(earlier: Sequence[object], later: Sequence[object]) -> bool:
+    try:
+        return max(map(_time, earlier)) < min(map(_time, later))
+    except TypeError, ValueError:
+        return False
+
+
+def _time(value: object) -> datetime:
+    # The library also reads a date alone, and so an eight-digit number.
+    if ":" not in (text := str(value)):
+        raise ValueError(text)
+    return datetime.fromisoformat(text)
 
 
 def without(value: object, fields: Collection[FieldPath], at: FieldPath = ()) -> object:
@@ -48,10 +66,10 @@ def without(value: object, fields: Collection[FieldPath], at: FieldPath = ()) ->
     }
 
 
-def _values(rows: Sequence[object]) -> dict[FieldPath, set[bytes]]:
-    values = defaultdict[FieldPath, set[bytes]](set)
+def _values(rows: Sequence[object]) -> dict[FieldPath, list[object]]:
+    values = defaultdict[FieldPath, list[object]](list)
     for path, value in _leaves(list(rows), ()):
-        values[path].add(payload.encode_value(value))
+        values[path].append(value)
     return values
 
 

@@ -11,6 +11,8 @@ _SEPARATOR: Final = "//"
 """This sequence never occurs in a step path."""
 LATER_STEPS_PROPERTY: Final = "$later_steps"
 """On a row that a nested reader rejected: the steps after it in its path, separated by spaces."""
+SOURCE_ROWS_PROPERTY: Final = "$source_rows"
+"""For each read that a redrive may repeat: the input of that read, and the row as it was read."""
 
 
 class DeadLetterOrigin(NamedTuple):

@@ -40,6 +40,7 @@ _AS_READ: Final = (
     " A row is sent as it was read, even after a pause, an outage or the answer `not_done`."
 )
 _AS_CONFIRMED: Final = " After a wait or a long outage, a row that has changed is set aside."
+_IF_CONFIRMED: Final = " After a long outage, a record that no new read confirms is set aside."
 _AS_RECEIVED: Final = " An input is sent as it arrived, even if a later one cancels it."
 _QUEUE: Final = "Set `options: {overlap: queue}`."
 _WHY: Final = {
@@ -93,8 +94,11 @@ class _Process:
         if self._replicates(step):
             return  # The replication chooses for each change whether to replace, merge or delete.
         as_read = _AS_RECEIVED * record_risks.sends_input(definition, self._source, step)
-        if any(step.path in one.after_outages for one in definition.row_checks.values()):
+        checks = definition.row_checks.values()
+        if any(step.path in one.after_outages for one in checks):
             as_read = _AS_CONFIRMED
+        elif any(step.path in one.after_stalls for one in checks):
+            as_read = _IF_CONFIRMED
         elif record_risks.sends_source_rows(definition, self._source, step):
             as_read = _AS_READ
         if gap := _of_bad_key(step):

@@ -60,21 +60,44 @@ class _NamesVolatileColumns(Protocol):
 
 def plan(definition: ProcessDefinition, limits: Limits) -> dict[str, RowCheck]:
     """Return the check of each read or watch whose rows can wait, or are marked as sent."""
-    reads = [
-        _steps_to_rows(definition, read)
-        for read in step_roles.nested(definition.steps)
-        if _is_repeatable(definition, read)
-    ]
+    checks = []
+    for read in step_roles.nested(definition.steps):
+        if _is_repeatable(definition, read) and (steps := _steps_to_rows(definition, read)):
+            checks.append(_check(definition, steps))
+        elif _reads_rows(definition, read):
+            late = _late_sends(definition, _after(definition, read), read.connection)
+            checks.append(RowCheck((read,), after_stalls=frozenset(one.path for one in late)))
     if watch := watch_step(definition, limits):
-        reads.append((watch,))
-    checks = (_check(definition, steps) for steps in reads if steps)
-    return {x.steps[0].path: x for x in checks if x.after_waits or x.after_outages or x.mark}
+        checks.append(_check(definition, (watch,)))
+    return {
+        one.steps[0].path: one
+        for one in checks
+        if one.after_waits or one.after_outages or one.after_stalls or one.mark
+    }
+
+
+def unchecked_request(definition: ProcessDefinition) -> StepNode | None:
+    """Return a `once` step that gets the rows of a watch which cannot read them again.
+
+    A backlog of inputs looks like an outage, so the engine cannot set such rows aside instead.
+    """
+    trigger, declared = definition.trigger, definition.trigger.capabilities
+    # A change log holds events, which stay true whatever happens to their rows.
+    is_log = declared.consumes_input or declared.mixes_tables
+    if not declared.delivers_rows_once or is_log or _row_reader(definition) is not None:
+        return None
+    late = _late_sends(definition, list(step_roles.nested(definition.steps)), trigger.connection)
+    return next(filter(record_risks.is_request, late), None)
+
+
+def _row_reader(definition: ProcessDefinition) -> object | None:
+    watch = definition.trigger.component
+    return watch.row_reader() if isinstance(watch, _WatchesRows) else None
 
 
 def watch_step(definition: ProcessDefinition, limits: Limits) -> StepNode | None:
     """Return a step that reads each input's row again, if the trigger is a watch that can."""
-    trigger = definition.trigger
-    reader = trigger.component.row_reader() if isinstance(trigger.component, _WatchesRows) else None
+    trigger, reader = definition.trigger, _row_reader(definition)
     if reader is None or trigger.connection is None:
         return None
     return StepNode(
@@ -143,6 +166,19 @@ def _silent_copy(step: StepNode) -> StepNode:
     )
 
 
+def _reads_rows(definition: ProcessDefinition, read: StepNode) -> bool:
+    """Return whether the step outputs rows that can still change, unlike files and taken items."""
+    declared = read.capabilities
+    if read.effect is not Effect.PURE or read.output.mode is not OutputMode.REPLACE:
+        return False
+    if declared.handles_files or declared.downloads or declared.leases_items or declared.replicates:
+        return False
+    if read.spec.reads_current or read.is_over_http:
+        return True
+    source = own_source.find(definition) if read.spec.reads_outside else None
+    return source is not None and source.step == read.path
+
+
 def _is_repeatable(definition: ProcessDefinition, read: StepNode) -> bool:
     """Return whether the step runs once, and its request would show the rows' present state."""
     declared, state = read.capabilities, definition.state
@@ -184,14 +220,17 @@ def _steps_to_rows(definition: ProcessDefinition, read: StepNode) -> tuple[StepN
 
 def _check(definition: ProcessDefinition, steps: tuple[StepNode, ...]) -> RowCheck:
     top, connection = definition.steps, steps[0].connection
-    later = _after(definition, steps[-1])
+    every = _after(definition, steps[-1])
     # A child execution does not have the rows as they were read.
-    spread = [one for one in later if one.is_block and one.capabilities.spread]
-    later = [x for x in later if not any(step_roles.is_inside(x.path, one) for one in spread)]
+    spread = [one for one in every if one.is_block and one.capabilities.spread]
+    later = [x for x in every if not any(step_roles.is_inside(x.path, one) for one in spread)]
     paths = {one.path for one in later}
+    merged = {
+        step.path for one in later if _merges(one) for step in step_roles.after(top, one.path)
+    }
     waits, after_waits, after_outages = set[str](), set[str](), set[str]()
     for step in later:
-        if not _may_be_checked(definition, step):
+        if step.path in merged or not _may_be_checked(definition, step):
             continue
         route = [one for one in step_roles.before(top, step.path) if one.path in paths]
         if _needs_no_check(route, step, connection):
@@ -199,12 +238,37 @@ def _check(definition: ProcessDefinition, steps: tuple[StepNode, ...]) -> RowChe
         if unchecked := list(_unchecked_waits(route, step, connection)):
             waits.update(unchecked)
             after_waits.add(step.path)
-        # Once a record has had an effect, its other effects must match that one.
-        is_first = not any(_sends(one) or _marks(one, connection) for one in route)
-        if _sends_one_at_a_time(step) and (unchecked or (is_first and step_roles.is_final(step))):
+        if _sends_one_at_a_time(step) and (unchecked or _is_first_final(route, step)):
             after_outages.add(step.path)
-    mark = _checked_mark(definition, steps)
-    return RowCheck(steps, frozenset(waits), frozenset(after_waits), frozenset(after_outages), mark)
+    late = {one.path for one in _late_sends(definition, every, connection)}
+    return RowCheck(
+        steps,
+        waits=frozenset(waits),
+        after_waits=frozenset(after_waits),
+        after_outages=frozenset(after_outages),
+        after_stalls=frozenset(late - after_outages),
+        single=frozenset(paths - merged),
+        is_repeatable=True,
+        reports_removals=any(one.capabilities.compares_baseline for one in later),
+        mark=_checked_mark(definition, steps),
+    )
+
+
+def _late_sends(
+    definition: ProcessDefinition, later: Sequence[StepNode], connection: str | None
+) -> Iterator[StepNode]:
+    """Yield the steps among `later` that must not send a read's outdated rows after an outage."""
+    paths = {one.path for one in later}
+    for step in later:
+        if _sends(step) and _sends_one_at_a_time(step) and _may_be_checked(definition, step):
+            route = [x for x in step_roles.before(definition.steps, step.path) if x.path in paths]
+            if _is_first_final(route, step) and not _needs_no_check(route, step, connection):
+                yield step
+
+
+def _is_first_final(route: Sequence[StepNode], step: StepNode) -> bool:
+    # Once a record has had an effect, its other effects must match that one.
+    return step_roles.is_final(step) and not any(map(_sends, route))
 
 
 def _checked_mark(definition: ProcessDefinition, steps: tuple[StepNode, ...]) -> RowMark | None:
@@ -273,7 +337,7 @@ def _may_be_checked(definition: ProcessDefinition, step: StepNode) -> bool:
 
 
 def _needs_no_check(route: Sequence[StepNode], step: StepNode, connection: str | None) -> bool:
-    """Return whether the rows are gone, read again by the process, or only marked as sent."""
+    """Return whether the rows are read again by the process, or only marked as sent."""
     after_wait = dropwhile(lambda one: not _waits(one), route)
     is_read_again = any(
         step_roles.reads(one) and one.output.mode is OutputMode.REPLACE
@@ -281,7 +345,7 @@ def _needs_no_check(route: Sequence[StepNode], step: StepNode, connection: str |
         if one.connection == connection
     )
     is_sent = any(_sends(one) and one.connection != connection for one in route)
-    return is_read_again or any(map(_merges, route)) or (is_sent and step.connection == connection)
+    return is_read_again or (is_sent and step.connection == connection)
 
 
 def _unchecked_waits(

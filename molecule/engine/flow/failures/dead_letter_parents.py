@@ -12,7 +12,7 @@ from molecule.expression.names import NOT_KEPT
 from molecule.model.codec import payload
 from molecule.model.document import Document, Stored
 from molecule.model.effect import RENEWAL_PROPERTY
-from molecule.model.encoding.dead_letter_origin import LATER_STEPS_PROPERTY
+from molecule.model.encoding.dead_letter_origin import LATER_STEPS_PROPERTY, SOURCE_ROWS_PROPERTY
 from molecule.model.naming.ids import DocumentId
 
 _PROPERTY: Final = "$parent"
@@ -29,11 +29,17 @@ def attach(run: Run, sequence: Sequence, document: Document, copies: int = 1) ->
     parent = step_contexts.names(run, sequence, document).parent
     if parent is None or parent is NOT_KEPT or isinstance(parent, Stored):
         return document
+    is_kept = may_copy(run, parent, copies)
+    return document.with_properties({_PROPERTY: parent}) if is_kept else document
+
+
+def may_copy(run: Run, parent: object, copies: int = 1) -> bool:
+    """Count the copies of a value that many dead letters share, and return whether they fit."""
+    if run.parent_bytes > _BYTES_PER_ATTEMPT_MAX:
+        return False
     size_bytes = len(payload.encode_value(parent))
     run.parent_bytes += size_bytes * copies
-    if run.parent_bytes - size_bytes > _BYTES_PER_ATTEMPT_MAX:
-        return document
-    return document.with_properties({_PROPERTY: parent})
+    return run.parent_bytes - size_bytes <= _BYTES_PER_ATTEMPT_MAX
 
 
 def restore(run: Run, documents: Iterable[Document]) -> tuple[Document, ...]:
@@ -45,7 +51,7 @@ def restore(run: Run, documents: Iterable[Document]) -> tuple[Document, ...]:
         if RENEWAL_PROPERTY in document.properties:
             run.key_renewal = str(document.properties[RENEWAL_PROPERTY])
             document = document.with_properties({}, without=(RENEWAL_PROPERTY,))
-        for name in (LATER_STEPS_PROPERTY, unknown_results.PROPERTY):
+        for name in (LATER_STEPS_PROPERTY, SOURCE_ROWS_PROPERTY, unknown_results.PROPERTY):
             if name in document.properties:
                 document = document.with_properties({}, without=(name,))
         if _PROPERTY in document.properties:

@@ -131,6 +131,7 @@ def _copy_with_only(sequence: Sequence, document: Document) -> Sequence:
         records=sequence.records,
         incomplete_steps=sequence.incomplete_steps,
         unmapped=sequence.unmapped,
+        read_at_ms=sequence.read_at_ms,
     )
 
 

@@ -11,6 +11,7 @@ from typing import Final
 from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.model.codec import lossless_json
 from molecule.model.encoding import unmapped_rows
+from molecule.model.encoding.dead_letter_origin import SOURCE_ROWS_PROPERTY
 from molecule.model.runtime.failures import error_details
 from molecule.node.actions.repair.sources import Owner, RepairSources, letter_id
 from molecule.node.documents.dead_letter_reader import DeadLetterReader
@@ -100,7 +101,7 @@ class OpenLetters:
             document.pop("id", None)
             document.pop(error_details.FIELD, None)
             properties = document.get("properties") or {}
-            for name in unmapped_rows.PROPERTIES:
+            for name in (*unmapped_rows.PROPERTIES, SOURCE_ROWS_PROPERTY):
                 properties.pop(name, None)
             facts.append(properties.pop(TRIGGER_PROPERTY, None))
         return OpenLetter(brief, _digest(documents), _digest(facts))

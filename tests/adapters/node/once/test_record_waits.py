@@ -75,6 +75,10 @@ async def test_later_runs_pay_new_invoices_and_each_answer_ends_them(shop, place
         shop.accepted.append(("pay", {"id": 2}))
     await answer(shop, parked, text)
     assert not shop.node.unfinished()
+    if place == "children":
+        # A child execution cannot read its row again after the hour of doubt.
+        assert set(await shop.dead_letters()) == {"row_changed"}
+        await shop.run()
     assert sorted(shop.sent()) == [one for one, _ in shop.rows("marks")] == [*ALL, 6, 7]
 
 

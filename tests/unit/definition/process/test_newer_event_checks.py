@@ -5,7 +5,9 @@ import re
 import pytest
 
 from molecule.config import Limits
+from molecule.definition.authoring import record_mistakes
 from molecule.definition.process.parser import parse_process
+from molecule.definition.syntax.findings import Findings
 from tests.unit.definition.analysis.test_turns import REGISTRY
 from tests.unit.definition.authoring.test_coded_warnings import check
 from tests.unit.definition.authoring.test_record_mistakes import (
@@ -85,3 +87,16 @@ def test_replacing_does_not_settle_rows_that_a_watch_cannot_compare():
 )
 def test_only_a_write_that_can_send_a_withdrawn_state_is_refused(trigger, steps, refused):
     assert [one.where for one in errors(trigger, steps)] == refused
+
+
+def test_a_watch_that_cannot_read_a_row_again_needs_an_answer_before_a_payment():
+    def refused(trigger, step):
+        text = f"molecule: 2\nprocess: p\ntrigger: {trigger}\nsteps: [{step}]"
+        definition = parse_process(text.encode(), "p.yaml", REGISTRY, Limits()).definition
+        record_mistakes.warn(definition, findings := Findings("p.yaml", limit=10))
+        return [one.where for one in findings.warnings if one.code == "stale_record"]
+
+    delta = "{type: odata.watch, connection: erp, entity_set: A}"
+    outbox = "{type: sql.watch, connection: db, table: outbox, key: id}"
+    assert refused(delta, PAY) == ["pay"]
+    assert refused(delta, ACCEPTED) == refused(delta, STORE) == refused(outbox, PAY) == []

@@ -29,6 +29,7 @@ MARK = (
 ASK = "{id: ask, type: approval, show: {id: id}}"
 SIGNAL = "{id: go, type: await, signal: go, output: keep, timeout: 1h, on_timeout: continue}"
 TIMER = "{id: later, type: wait, for: 1h}"
+TOTAL = "{id: all, type: combine}, {id: sum, type: map, to: {id: $sum($.cents), cents: '0'}}"
 ROWS = [{"id": n, "cents": n * 100, "note": ""} for n in (1, 2, 3, 4)]
 LATER = [ROWS[3] | {"note": "unused"}, ROWS[2] | {"cents": 1}, ROWS[0], {"id": 5, "cents": 500}]
 """Row 2 has left, row 3 is corrected, and the order is another."""
@@ -115,9 +116,8 @@ def test_rows_that_change_during_a_wait_are_set_aside(steps):
 
 
 def test_a_total_has_only_the_confirmed_rows():
-    total = "{id: all, type: combine}, {id: sum, type: map, to: {id: $sum($.cents), cents: '0'}}"
     narrow = "{id: narrow, type: map, to: {id: id, cents: cents}}"
-    assert Payments(READ, ASK, narrow, total, PAY).outcome() == (["500"], [2, 3])
+    assert Payments(READ, ASK, narrow, TOTAL, PAY).outcome() == (["500"], [2, 3])
 
 
 def test_a_step_that_sends_the_whole_row_uses_every_field():
@@ -126,11 +126,12 @@ def test_a_step_that_sends_the_whole_row_uses_every_field():
 
 
 STAMPED_PAY = PAY.replace("cents: ", "at: '${at}', cents: ")
+TIMES = [f"2026-01-31T12:00:0{second}Z" for second in range(3)]
 
 
 @pytest.mark.parametrize(
     ("columns", "stamps", "reads"),
-    [("*", "abc", 3), ("*, now() AS at", "abb", 2)],
+    [("*", TIMES, 3), ("*, now() AS at", "abb", 2)],
     ids=["evidence", "statement"],
 )
 def test_a_column_that_differs_in_each_read_sets_no_row_aside(columns, stamps, reads):
@@ -143,10 +144,13 @@ def test_a_column_that_differs_in_each_read_sets_no_row_aside(columns, stamps, r
 @pytest.mark.parametrize(
     "changes",
     [
-        [{"at": "a"}, {"at": "b"}, {"at": "b"}],
-        [{"at": n, "cents": n, "note": n, "id": n} for n in (7, 8, 9)],
+        [{"at": TIMES[n]} for n in (0, 1, 1)],
+        [{"at": TIMES[n]} for n in (2, 1, 0)],
+        [{"at": TIMES[n], "cents": n, "note": n, "id": n + 7} for n in range(3)],
+        [{"at": TIMES[n], "cents": n} for n in range(3)],
+        [{"at": f"2026010{n}"} for n in (1, 2, 3)],
     ],
-    ids=["once", "other rows"],
+    ids=["once", "backwards", "other rows", "an amount in each read", "a number in each read"],
 )
 def test_a_change_of_every_row_sets_them_all_aside(changes):
     execution = Payments(READ, TIMER, STAMPED_PAY)
@@ -231,3 +235,57 @@ def test_a_crash_at_any_point_sends_no_outdated_row(point):
     execution = Payments(READ, TIMER, PAY.replace("POST", "PUT"), crash=at_points([point]))
     paid, set_aside = execution.outcome()
     assert (sorted(set(paid)), set_aside) == CHECKED
+
+
+IN_LOOP = f"{{id: each, type: foreach, steps: [{READ}, {PAY}]}}"
+
+
+@pytest.mark.parametrize(
+    ("later", "minutes", "expected"),
+    [
+        (LATER, 180, ([], [1000])),
+        ([*ROWS, LATER[3]], 180, (["1000"], [])),
+        (LATER, 5, (["1000"], [])),
+    ],
+    ids=["changed", "grown", "short"],
+)
+def test_a_total_is_sent_after_an_outage_only_if_all_its_rows_are_confirmed(
+    later, minutes, expected
+):
+    execution = Payments(READ, TOTAL, PAY, minutes=minutes)
+    execution.stamped = lambda rows: later if execution.finishes else rows
+    assert execution.outcome() == expected
+
+
+@pytest.mark.parametrize(("minutes", "expected"), [(180, ([], [1, 2, 3, 4])), (5, AS_READ)])
+def test_rows_whose_read_cannot_be_repeated_are_set_aside_after_an_outage(minutes, expected):
+    execution = Payments(IN_LOOP, down="each/pay", minutes=minutes)
+    assert (execution.outcome(), execution.reads) == (expected, 1)
+    assert all("cannot read it again" in one.failure.message for one in execution.letters)
+
+
+def test_the_iterations_that_read_after_an_outage_send_their_rows():
+    twice = "{id: two, type: map, to: {n: '[1, 2]'}}, {id: both, type: split, path: n}"
+    execution = Payments(twice, IN_LOOP, down="each/pay", minutes=180)
+    assert execution.outcome() == (["1", "3", "4", "5"], [1, 2, 3, 4])
+
+
+@pytest.mark.parametrize(
+    "steps",
+    [(READ, MARK, PAY), (READ, PAY.replace("id: pay", "id: pay, accept_warnings: [stale_record]"))],
+    ids=["taken", "accepted"],
+)
+def test_taken_or_accepted_rows_of_such_a_read_are_sent(steps):
+    loop = f"{{id: each, type: foreach, steps: [{', '.join(steps)}]}}"
+    assert Payments(loop, down="each/pay", minutes=180).outcome() == AS_READ
+
+
+def test_a_long_load_that_often_pauses_briefly_is_sent_whole():
+    class Throttled(Payments):
+        def _perform(self, item, at_ms):
+            count, event = len(self.paid), super()._perform(item, at_ms)
+            if len(self.paid) > count:
+                self.back_at_ms = at_ms + 6 * MINUTE_MS
+            return event
+
+    assert Throttled(IN_LOOP, down="each/pay").outcome() == AS_READ

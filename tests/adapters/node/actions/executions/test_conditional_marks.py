@@ -29,7 +29,12 @@ SOURCE = (
     "CREATE TABLE customers (id INTEGER PRIMARY KEY, name TEXT, synced BOOLEAN)",
     "INSERT INTO customers VALUES (1, 'a', false), (2, NULL, false), (3, 'c', false)",
     f"CREATE VIEW pending AS {QUERY}",
-    "CREATE VIEW stamped AS SELECT *, random() AS sent_at FROM pending",
+    # Counting takes some milliseconds, so that no two reads have the same time.
+    (
+        "CREATE VIEW stamped AS WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n "
+        "WHERE i < 30000) SELECT *, strftime('%Y-%m-%d %H:%M:%f') AS sent_at FROM pending "
+        "WHERE (SELECT count(*) FROM n)"
+    ),
 )
 SENT = [(1, "new"), (2, None), (3, "c")]
 
@@ -90,12 +95,29 @@ async def test_a_change_between_the_read_and_the_mark_arrives(shop, steps, left)
 async def test_a_column_that_differs_in_each_read_is_no_change(shop, query):
     mark = UPDATE.replace("{id: id}", "{id: id, at: sent_at}").replace("true", ":at IS NOT NULL")
     change_during_delivery(shop)
-    shop.sql("ALTER TABLE contacts ADD sent_at INTEGER")
+    shop.sql("ALTER TABLE contacts ADD sent_at")
     await shop.apply(READ.replace(QUERY, query), SEND, mark, options="")
     await shop.run()
     assert unmarked(shop) == [1]
     assert "stays unmarked" not in await shop.timeline(await shop.run())
     assert ([row[:2] for row in shop.rows("contacts")], unmarked(shop)) == (SENT, [])
+
+
+@pytest.mark.parametrize(
+    ("steps", "left"),
+    [((), [1]), (("{id: all, type: combine}, {id: rows, type: split, path: $}",), [1, 2, 3])],
+    ids=["rows", "combined"],
+)
+async def test_a_redrive_marks_only_the_rows_that_a_new_read_confirms(shop, steps, left):
+    change_during_delivery(shop)
+    shop.sql("CREATE TRIGGER refuse BEFORE INSERT ON contacts BEGIN SELECT RAISE(ABORT, 'no'); END")
+    await shop.apply(READ, *steps, SEND[:-1] + ", on_error: dead_letter}", MARK, options="")
+    await shop.run()
+    shop.sql("DROP TRIGGER refuse")
+    for one in (await shop.node.read("deadletters", ""))["items"]:
+        await shop.node.act("redrive", one["id"])
+        await shop.node.settle()
+    assert (len(shop.rows("contacts")), unmarked(shop)) == (3, left)
 
 
 async def test_a_change_of_every_row_is_still_a_change(shop):
