@@ -17,6 +17,7 @@ from molecule.access.policy import Actor, ActorKind
 from molecule.cluster.state.cluster_state import RULES_VERSION, ClusterState
 from molecule.config import NodeConfig
 from molecule.model.errors import invariant
+from molecule.node.backup import ledger
 from molecule.node.replication import protobuf_conversion
 from molecule.raft.model.configuration import Configuration, Member, Removed
 from molecule.raft.model.outbox import SnapshotMark
@@ -84,8 +85,17 @@ class FirstVoter:
         ]
         yield memory_log.COMMAND + c.Entry(at_ms=at_ms, commands=commands).SerializeToString()
         actor = protobuf_conversion.actor_to_wire(Actor(ActorKind.NODE, node))
-        for batch in _batches(self.access_changes):
-            command = c.Command(version=1, change_access=c.ChangeAccess(changes=batch, actor=actor))
+        records = [each for each in self.access_changes if each.kind != ledger.CREDENTIAL_KIND]
+        commands = [
+            c.Command(version=1, change_access=c.ChangeAccess(changes=batch, actor=actor))
+            for batch in _batches(records)
+        ]
+        commands += (
+            ledger.credential_command(each, actor)
+            for each in self.access_changes
+            if each.kind == ledger.CREDENTIAL_KIND
+        )
+        for command in commands:
             yield memory_log.COMMAND + c.Entry(at_ms=at_ms, commands=[command]).SerializeToString()
 
 

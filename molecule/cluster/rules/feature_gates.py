@@ -28,6 +28,7 @@ FIELDS: Final[dict[str, int]] = {
     "ImportRecords.reconciled": 13,
     "RecordKey.equal_request": 13,
     "RecordVersion.fields": 13,
+    "SetCredential.from_ledger": 13,
     "SubmitExecution.event_record": 13,
     "SubmitExecution.event_version": 13,
     "WriteEntry.lands_within_ms": 13,

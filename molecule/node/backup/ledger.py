@@ -11,8 +11,11 @@ from typing import IO, Final
 
 from pydantic import TypeAdapter, ValidationError
 
+from molecule.cluster.snapshot import credential_rows
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.model.errors import DamagedData
+from molecule.model.settings import credential_bindings, outbound_grants, outbound_list
+from molecule.node.access import promotion_rules
 from molecule.node.access.identity import provisioned
 from molecule.node.access.identity.records import SESSIONS, TOKENS, USERS
 from molecule.node.access.rights_directory import GRANTS, ROLES
@@ -23,6 +26,10 @@ from molecule.wire.v1 import commands_pb2 as c
 
 SUFFIX: Final = ".ledger"
 ERASURE_KIND: Final = "erasure"
+CREDENTIAL_KIND: Final = "credential"
+"""Stands for the credentials, which are not records. Each value is a `SetCredential` message."""
+_NEVER_ADDED: Final = ("site", "site_invitation")
+"""A hub can lose a site through the ledger. A new site needs more than these records."""
 KINDS: Final = (
     *(kind.name for kind in (USERS, TOKENS, SESSIONS, ROLES, GRANTS)),
     *provisioned.KINDS,
@@ -30,6 +37,15 @@ KINDS: Final = (
     ERASURE_KIND,
     "legal_hold",  # A repeated erasure must spare what a later hold protects.
     "retention_policy",
+    outbound_grants.RECORD_KIND,
+    outbound_list.RECORD_KIND,
+    credential_bindings.RECORD_KIND,
+    promotion_rules.RULES.name,
+    "site_policy",
+    "site_credential",
+    "site_removed",
+    *_NEVER_ADDED,
+    CREDENTIAL_KIND,
 )
 _RECORDS: Final = b"R"
 _CHUNK_BYTES: Final = 1024 * 1024
@@ -59,11 +75,32 @@ class Origin:
 
 def records_of(state: ClusterState, kinds: Sequence[str] = KINDS) -> Records:
     """Return the records for a ledger. Sessions change often, so only their names are kept."""
-    return {
+    records = {
         (kind, name): (b"", 0) if kind == SESSIONS.name else (record.value, record.expires_at_ms)
         for kind in kinds
         for name, record in state.access.kinds.get(kind, {}).items()
     }
+    for key, credential in state.credentials.items() if CREDENTIAL_KIND in kinds else ():
+        actor_kind, _, actor_name = credential.actor.partition(":")
+        command = c.SetCredential(
+            environment=key.environment,
+            name=key.name,
+            version=credential.version,
+            sealed=credential_rows.encrypted_value(credential),
+            actor=c.Actor(kind=actor_kind, name=actor_name),
+            from_ledger=True,
+        )
+        records[CREDENTIAL_KIND, "/".join(key)] = command.SerializeToString(deterministic=True), 0
+    return records
+
+
+def credential_command(change: c.AccessChange, actor: c.Actor) -> c.Command:
+    """Return the command for a change of `CREDENTIAL_KIND`."""
+    if change.value:
+        return c.Command(version=1, set_credential=c.SetCredential.FromString(change.value))
+    environment, _, name = change.name.partition("/")
+    deletion = c.DeleteCredential(environment=environment, name=name, actor=actor)
+    return c.Command(version=1, delete_credential=deletion)
 
 
 def changes_between(restored: Records, latest: Records) -> list[c.AccessChange]:
@@ -73,7 +110,11 @@ def changes_between(restored: Records, latest: Records) -> list[c.AccessChange]:
         for kind, name in sorted(restored.keys() - latest.keys())
         if kind != ERASURE_KIND
     ]
-    changed = {key: record for key, record in latest.items() if restored.get(key) != record}
+    changed = {
+        key: record
+        for key, record in latest.items()
+        if restored.get(key) != record and (key in restored or key[0] not in _NEVER_ADDED)
+    }
     return deletions + [change for change in _as_changes(changed) if change.value]
 
 

@@ -90,7 +90,7 @@ class LedgerWriter:
             return
         # A new backup may have a new key, after which the operator removes the previous one.
         is_due = state.backup.name != self._backup or time.monotonic() >= self._refresh_at_s
-        serials = [state.access.serials.get(kind) for kind in ledger.KINDS]
+        serials = [state.credentials_version, *map(state.access.serials.get, ledger.KINDS)]
         if not is_due and serials == self._serials:
             return
         records, backup = ledger.records_of(state), state.backup.name

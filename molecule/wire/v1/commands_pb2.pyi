@@ -5950,11 +5950,14 @@ class SetCredential(_message.Message):
     VERSION_FIELD_NUMBER: _builtins.int
     SEALED_FIELD_NUMBER: _builtins.int
     ACTOR_FIELD_NUMBER: _builtins.int
+    FROM_LEDGER_FIELD_NUMBER: _builtins.int
     UNAFFECTED_FIELD_NUMBER: _builtins.int
     environment: _builtins.str
     name: _builtins.str
     version: _builtins.int
     """The cluster's next credential version. The ciphertext is bound to it."""
+    from_ledger: _builtins.bool
+    """The version was issued before a restore, which has lost this value."""
     @_builtins.property
     def sealed(self) -> Global___SealedValue: ...
     @_builtins.property
@@ -5969,11 +5972,12 @@ class SetCredential(_message.Message):
         version: _builtins.int = ...,
         sealed: Global___SealedValue | None = ...,
         actor: Global___Actor | None = ...,
+        from_ledger: _builtins.bool = ...,
         unaffected: Global___UnaffectedTriggers | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "sealed", b"sealed", "unaffected", b"unaffected"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "environment", b"environment", "name", b"name", "sealed", b"sealed", "unaffected", b"unaffected", "version", b"version"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "environment", b"environment", "from_ledger", b"from_ledger", "name", b"name", "sealed", b"sealed", "unaffected", b"unaffected", "version", b"version"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

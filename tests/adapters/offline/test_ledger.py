@@ -5,10 +5,15 @@ import os
 import pytest
 from prometheus_client import CollectorRegistry
 
+from molecule.hybrid.deployment.site_credentials import _SITE_CREDENTIALS
+from molecule.hybrid.policy.stored_policy import STORED_POLICY
+from molecule.hybrid.records import SITES
 from molecule.model.errors import Conflict
+from molecule.model.settings import credential_bindings, outbound_grants, outbound_list
 from molecule.model.settings.backup_settings import BackupSettings
 from molecule.model.settings.security_settings import SecuritySettings
 from molecule.node.access.identity.records import USERS, User
+from molecule.node.access.promotion_rules import RULES
 from molecule.node.backup.ledger_writer import LedgerWriter
 from molecule.offline import replica_reader, restore
 from molecule.raft.model.configuration import Configuration
@@ -69,6 +74,69 @@ async def test_the_newest_ledger_is_applied(tmp_path):
     assert list(kinds["token"]) == list(kinds["session"]) == ["kept"]
     assert USERS.decode(kinds["user"]["u1"]).is_disabled
     assert {name: record.value for name, record in kinds["erasure"].items()} == erasures
+
+
+async def test_later_restrictions_stay_in_force(tmp_path):
+    scene = Scene(tmp_path)
+    names = [each.RECORD_KIND for each in (outbound_grants, outbound_list, credential_bindings)]
+    names += (each.name for each in (RULES, STORED_POLICY, _SITE_CREDENTIALS))
+    for kind in names:
+        scene.change(kind, withdrawn=b"1", narrowed=b"1")
+    await scene.back_up()
+    for kind in names:
+        scene.change(kind, withdrawn=b"", narrowed=b"2", added=b"3")
+    await scene.write_ledger()
+
+    _, kinds = await scene.restore("standard")
+
+    for kind in names:
+        values = {name: each.value for name, each in kinds[kind].items()}
+        assert values == {"narrowed": b"2", "added": b"3"}, kind
+
+
+async def test_a_hub_does_not_get_a_removed_site_back(tmp_path):
+    scene = Scene(tmp_path)
+    scene.change(SITES.name, removed=b"{}", renewed=b'{"enrolment":"old"}')
+    await scene.back_up()
+    scene.change(SITES.name, removed=b"", renewed=b'{"enrolment":"new"}', added=b"{}")
+    await scene.write_ledger()
+
+    _, kinds = await scene.restore("standard")
+
+    enrolments = {name: SITES.decode(each).enrolment for name, each in kinds[SITES.name].items()}
+    assert enrolments == {"renewed": "new"}
+
+
+async def test_a_deleted_or_replaced_credential_does_not_return(tmp_path):
+    scene = Scene(tmp_path)
+
+    def store(name, value):
+        command = c.SetCredential(
+            environment="prod",
+            name=name,
+            version=scene.replica.state.credentials_version + 1,
+            sealed=c.SealedValue(master_key="key", data_key=b"data key", value=value),
+            actor=c.Actor(kind="hub", name="anna"),
+        )
+        scene.replica.commit(c.Command(version=1, set_credential=command))
+
+    def contents(state):
+        return {key.name: (v.value, v.version, v.actor) for key, v in state.credentials.items()}
+
+    for name in ("kept", "deleted", "replaced"):
+        store(name, b"old")
+    await scene.back_up()
+    deletion = c.DeleteCredential(environment="prod", name="deleted")
+    scene.replica.commit(c.Command(version=1, delete_credential=deletion))
+    for name in ("replaced", "added"):
+        store(name, b"new")
+    await scene.write_ledger()
+
+    await scene.restore("standard")
+
+    restored = contents((await replica_reader.read(tmp_path / "n1")).machine.state)
+    assert restored == contents(scene.replica.state)
+    assert sorted(restored) == ["added", "kept", "replaced"]
 
 
 async def test_a_restore_without_its_ledger_needs_the_operators_consent(tmp_path):

@@ -38,7 +38,8 @@ def set_credential(state: ClusterState, command: wire.SetCredential, changes: Ch
         encrypted.value,
     ):
         return Applied(0, {"repeated": True})
-    if command.version != state.credentials_version + 1:
+    is_issued = command.from_ledger and command.version <= state.credentials_version
+    if not is_issued and command.version != state.credentials_version + 1:
         return Rejected("credentials_changed")
     credential = Credential(
         version=command.version,
