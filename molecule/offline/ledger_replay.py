@@ -89,6 +89,15 @@ class LedgerSearch:
                 self._files.append((origin, name, content))
 
     def _compare(self, state: ClusterState) -> LedgerResult:
+        generation, origins = state.generation.number, [origin for origin, _, _ in self._files]
+        abandoned = ledger.abandoned(origins, generation, state.time_ms)
+        self._files = [file for file in self._files if file[0].generation not in abandoned]
+        forks = ledger.forks(origins, generation)
+        if names := sorted(name for origin, name, _ in self._files if origin.generation in forks):
+            self._problems.append(
+                f"two clusters have continued from this backup, and the one with {names[0]} was "
+                "restored while the other still ran; move the files of the abandoned one away"
+            )
         self._files.sort(key=lambda file: (file[0].position, file[0].written_at_ms), reverse=True)
         for origin, name, content in self._files:
             try:

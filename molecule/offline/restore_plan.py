@@ -102,10 +102,16 @@ async def _read_newest_settings(
             await location.read(name, lambda file: contents.append(file.read()))
             origin = ledger.read_origin(io.BytesIO(contents[-1]))
             if not directory_ids.isdisjoint(origin.directory_ids):
-                candidates.append((origin.position, origin.written_at_ms, name, contents[-1]))
-        if not candidates:
+                candidates.append((origin, name, contents[-1]))
+        origins = [origin for origin, _, _ in candidates]
+        if not origins:
             return {}
-        *_, name, content = max(candidates)
+        abandoned = ledger.abandoned(origins, manifest.generation, manifest.made_at_ms)
+        *_, name, content = max(
+            (origin.position, origin.written_at_ms, file, text)
+            for origin, file, text in candidates
+            if origin.generation not in abandoned
+        )
         return settings_file.decode(io.BytesIO(content), keys)
     except DamagedData:
         raise DamagedData(f"{name} is damaged: move it away to use another voter's copy") from None

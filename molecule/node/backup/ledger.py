@@ -7,6 +7,7 @@ records as a compressed `ChangeAccess` message.
 import zlib
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass
+from itertools import product
 from typing import IO, Final
 
 from pydantic import TypeAdapter, ValidationError
@@ -71,6 +72,23 @@ class Origin:
     def position(self) -> tuple[int, int]:
         """A value that is greater for a later state."""
         return self.generation, self.index
+
+
+def forks(origins: Sequence[Origin], generation: int) -> set[int]:
+    """Return the later generations that started while an earlier one, from `generation`, went on.
+
+    A trial restore leaves such a generation behind. A generation's number is its start time.
+    """
+    return {
+        later.generation
+        for later, earlier in product(origins, repeat=2)
+        if generation <= earlier.generation < later.generation < earlier.written_at_ms
+    }
+
+
+def abandoned(origins: Sequence[Origin], generation: int, at_ms: int) -> set[int]:
+    """Return the forks that do not continue the data of `generation` at the time `at_ms`."""
+    return {each for each in forks(origins, generation) if each < at_ms}
 
 
 def records_of(state: ClusterState, kinds: Sequence[str] = KINDS) -> Records:

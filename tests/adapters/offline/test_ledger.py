@@ -14,6 +14,7 @@ from molecule.model.settings.backup_settings import BackupSettings
 from molecule.model.settings.security_settings import SecuritySettings
 from molecule.node.access.identity.records import USERS, User
 from molecule.node.access.promotion_rules import RULES
+from molecule.node.backup import ledger
 from molecule.node.backup.ledger_writer import LedgerWriter
 from molecule.offline import replica_reader, restore
 from molecule.raft.model.configuration import Configuration
@@ -137,6 +138,31 @@ async def test_a_deleted_or_replaced_credential_does_not_return(tmp_path):
     restored = contents((await replica_reader.read(tmp_path / "n1")).machine.state)
     assert restored == contents(scene.replica.state)
     assert sorted(restored) == ["added", "kept", "replaced"]
+
+
+@pytest.mark.parametrize(
+    ("started_ms", "original_ms", "outcome"),
+    [(-5_000, 1_000, ["kept"]), (2_000, 1_000, ["kept", "revoked"]), (1_000, 2_000, None)],
+    ids=["trial before the backup", "successor", "two successors"],
+)
+async def test_only_a_generation_that_continues_the_data_supplies_the_ledger(
+    tmp_path, started_ms, original_ms, outcome
+):
+    scene = Scene(tmp_path)
+    await scene.back_up()
+    state = scene.replica.state
+    records, now_ms = ledger.records_of(state), state.time_ms
+    original = ledger.Origin("test", 0, state.index, now_ms + original_ms, ("birth1",))
+    copy = ledger.Origin("test", now_ms + started_ms, 1, now_ms + 9_000, ("birth1", "birth9"))
+    for origin, more in ((original, {}), (copy, {("token", "revoked"): (b"{}", 0)})):
+        file = tmp_path / f"copy/test.n1.{origin.directory_ids[-1]}.ledger"
+        file.write_bytes(ledger.encode(origin, {**records, **more}, KEY))
+
+    if outcome is None:
+        with pytest.raises(Conflict, match=r"two clusters .* test\.n1\.birth9\.ledger"):
+            await scene.restore("standard")
+    else:
+        assert sorted((await scene.restore("standard"))[1]["token"]) == outcome
 
 
 async def test_a_restore_without_its_ledger_needs_the_operators_consent(tmp_path):
