@@ -1,6 +1,7 @@
 """The `molecule up` and `molecule down` commands, implemented by `local_cluster`."""
 
 import asyncio
+import os
 import re
 import shlex
 from pathlib import Path
@@ -12,6 +13,7 @@ from molecule.cli.client import output
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.local import cluster_folder, local_cluster
 from molecule.cli.local.local_cluster import LocalClusterError, NodesNotStarted
+from molecule.client import context_file
 from molecule.config import NODE_NAME
 
 FOLDER: Final = Path(".molecule")
@@ -143,10 +145,28 @@ def down(
     ] = None,
 ) -> None:
     """Stop the local cluster and keep its data."""
+    if folder is None:
+        folder = _nearest_folder()
+        _require_selected(folder)
     try:
-        asyncio.run(local_cluster.down(folder or _nearest_folder(), report=output.print_status))
+        asyncio.run(local_cluster.down(folder, report=output.print_status))
     except LocalClusterError as error:
         raise _failure("cannot stop the cluster", str(error)) from None
+
+
+def _require_selected(folder: Path) -> None:
+    """Refuse to stop a cluster while a variable sends the other commands to a different one."""
+    variables = (context_file.CONTEXT_VARIABLE, context_file.URL_VARIABLE)
+    if not any(name in os.environ for name in variables) or not cluster_folder.exists(folder):
+        return
+    selected = context_file.find(None, start=Path.cwd())
+    if not set(selected.urls) <= set(context_file.load(folder / "context.json").urls):
+        raise Failure(
+            "cannot stop the cluster",
+            why=f"{' or '.join(variables)} selects another cluster than the one in {folder}",
+            hint="name the cluster to stop with --folder",
+            code=ExitCode.WRONG_USAGE,
+        )
 
 
 def _nearest_folder() -> Path:

@@ -187,3 +187,17 @@ def test_down_finds_the_folder_whose_context_other_commands_use(
     else:
         assert result.code == 0
         assert f"data is kept in {shell.folder / '.molecule'}" in result.stderr
+
+
+def test_down_does_not_stop_another_cluster_than_the_selected_one(
+    shell: Shell, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (shell.folder / ".molecule" / "cluster.json").write_text("[]")
+    (shell.folder / "other.json").write_text('{"urls": ["https://other:1"], "ca": "ca.pem"}')
+    monkeypatch.setenv("MOLECULE_CONTEXT", "other.json")
+
+    refused = shell.run("down")
+    assert (refused.code, "selects another cluster" in refused.stderr) == (2, True)
+    assert shell.run("down", "--folder", ".molecule").code == 0
+    monkeypatch.setenv("MOLECULE_CONTEXT", ".molecule/context.json")
+    assert shell.run("down").code == 0
