@@ -1,5 +1,6 @@
 """Declare the hosts, files and secrets that a connector reaches with a connection's settings."""
 
+import shlex
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
@@ -34,6 +35,12 @@ class Network:
     """The text field with the `HOST:PORT` on which a trigger listens."""
     find: "Callable[[Config], Iterable[Destination | str]] | None" = None
     """A function that yields further destinations or URLs. It must do no I/O."""
+    store: tuple[str, ...] = ()
+    """The text fields that choose a login and a database or bucket on the server. A server may
+    accept a node's identity for all of them, so each combination needs its own grant.
+    """
+    store_has_folders: bool = False
+    """True if the last of those fields is a folder, so that its grant covers the folders in it."""
     credentials: Mapping[str, "Network"] = field(default_factory=dict)
     """The only receivers of a credential field. Any other credential can reach every host."""
     discovers: "Callable[[Config], Iterable[str]] | None" = None
@@ -59,7 +66,7 @@ class Network:
 
     def required_fields(self) -> Iterator[tuple[str, str]]:
         """Yield the name of each field that the declaration reads, and the kind it must have."""
-        yield from ((name, "text") for name in (*self.urls, self.listen) if name)
+        yield from ((name, "text") for name in (*self.urls, *self.store, self.listen) if name)
         yield from ((name, "texts") for name in self.servers)
         yield from zip(self.host_and_port or (), ("text", "integer"), strict=False)
         for name, receivers in self.credentials.items():
@@ -71,6 +78,17 @@ class Network:
         is_postgresql = self.negotiated_tls.get(scheme) == "postgresql"
         has_ca = "ca" in config and config.has("ca")
         return "prefer" if is_postgresql and not has_ca else "verify"
+
+    def store_of(self, config: "Config") -> Destination | None:
+        """Return the database, bucket or remote folder that the settings choose, if any."""
+        chosen = {name: text for name in self.store if (text := optional_text(config, name))}
+        if not chosen:
+            return None
+        *others, (name, last) = chosen.items()
+        is_folder = self.store_has_folders and name == self.store[-1]
+        last = last.rstrip("/") + ("/" if is_folder else "")
+        earlier = "".join(f"{key}={shlex.quote(text)} " for key, text in others)
+        return Destination("store", f"{earlier}{name}={last}" if others else last)
 
     def resolve(self, config: "Config") -> Iterator[tuple[Destination, str]]:
         """Yield each destination with the scheme of its URL, or with an empty string."""

@@ -82,7 +82,13 @@ def bucket_destinations(settings: Config) -> Iterator[Destination | str]:
     yield Destination("host", hosts.get(parts.scheme, ""), 443)
 
 
-BUCKET_NETWORK: Final = Network(find=bucket_destinations, over_http=True, counts_only_content=True)
+BUCKET_NETWORK: Final = Network(
+    find=bucket_destinations,
+    store=("endpoint", "url"),
+    store_has_folders=True,
+    over_http=True,
+    counts_only_content=True,
+)
 
 
 class Bucket:

@@ -71,7 +71,7 @@ class OutboundGuard:
         if credential:
             is_bound = self.bindings is not None and self.bindings.binding(credential) is not None
             is_granted = is_bound or granted.may_send(credential, destination)
-        elif self.allowed is not None:
+        elif self.allowed is not None and destination.kind != "store":
             is_granted = True
         elif destination.kind == "file" and Grant.of(destination) not in granted.all:
             path = Path(os.path.realpath(destination.name))

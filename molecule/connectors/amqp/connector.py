@@ -60,7 +60,11 @@ class Route:
         addresses=("url", "failover_servers", "password", "ca"),
         is_shared=True,
         network=sdk.Network(
-            urls=("url",), servers=("failover_servers",), ports=_PORTS, counts_only_content=True
+            urls=("url",),
+            store=("url",),
+            servers=("failover_servers",),
+            ports=_PORTS,
+            counts_only_content=True,
         ),
         maturity="real",
         example=sdk.Example(config='{url: "amqps://desk@broker.example.com/orders", pool: 10}'),

@@ -42,6 +42,7 @@ def _catalog_receivers(settings: sdk.Config) -> Iterator[sdk.Destination | str]:
 _NETWORK: Final = replace(
     storage.STORAGE_NETWORK,
     find=lambda settings: (*storage.storage_destinations(settings), *_catalog(settings)),
+    store=("catalog", "warehouse", *storage.STORAGE_NETWORK.store),
     # The catalog and the storage never get each other's secrets.
     credentials={
         "catalog_credential": sdk.Network(find=_catalog_receivers),

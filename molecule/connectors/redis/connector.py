@@ -102,7 +102,11 @@ def _primary(settings: sdk.Config) -> list[str]:
         addresses=("url", "password", "ca", "sentinels", "sentinel_password"),
         is_shared=True,
         network=sdk.Network(
-            find=_servers, ports=_PORTS, discovers=_primary, counts_only_content=True
+            find=_servers,
+            store=("url",),
+            ports=_PORTS,
+            discovers=_primary,
+            counts_only_content=True,
         ),
         maturity="real",
         example=sdk.Example(

@@ -80,7 +80,11 @@ def _known_hosts_file(settings: Config) -> list[Destination]:
         ),
         is_shared=True,
         network=Network(
-            host_and_port=("host", "port"), find=_known_hosts_file, counts_only_content=True
+            host_and_port=("host", "port"),
+            find=_known_hosts_file,
+            store=("host", "user", "root"),
+            store_has_folders=True,
+            counts_only_content=True,
         ),
         maturity="real",
         example=Example(

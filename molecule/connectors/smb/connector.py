@@ -49,7 +49,7 @@ def _server(settings: Config) -> list[sdk.Destination]:
         libraries=("smbprotocol", "smbprotocol.open", "smbprotocol.session", "smbprotocol.tree"),
         addresses=("root", "port", "user", "password", "encryption"),
         is_shared=True,
-        network=sdk.Network(find=_server, counts_only_content=True),
+        network=sdk.Network(find=_server, store=("user", "root"), counts_only_content=True),
         maturity="independent",
         untested=("Windows Server",),
         example=Example(

@@ -64,6 +64,7 @@ def _account_url(settings: sdk.Config) -> list[str]:
         is_shared=True,
         network=sdk.Network(
             find=_account_url,
+            store=("account", "user", "role", "database"),
             discovers=lambda _: ["the storage hosts that SYSTEM$ALLOWLIST() lists as STAGE"],
             counts_only_content=True,
         ),

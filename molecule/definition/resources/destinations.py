@@ -106,9 +106,11 @@ def of_connection(connection: Connection) -> list[Destination]:
     """Return the destinations of a connection, or its connector if they are not known."""
     config = connection.config
     found = [secret for name in connection.credentials if (secret := of_secret(name))]
-    if not are_known(connection):
+    if (network := known_network(connection)) is None:
         return [_as_destination(connection), *found]
-    found += of_connector(connection)
+    found += _resolve(network, config)
+    if any(each.kind == "host" for each in found) and (store := network.store_of(config)):
+        found.append(store)
     found += _resolve(_TOKEN_SERVER_AND_PROXY, config)
     cas = (optional_text(config, name) for name in ("ca", "ca_file"))
     found += (Destination("file", ca) for ca in cas if ca and not ca_setting.is_pem_text(ca))

@@ -218,7 +218,8 @@ class PlanChecks:
                 versions={name: each.version for name, each in own.items()},
                 requires=site_abilities.requirements(options, settings),
                 changes_settings=not before or site_overrides.for_site(before, site) != settings,
-                destinations=uses.destinations,
+                # A site of the previous release could not read a store.
+                destinations=tuple(use for use in uses.destinations if use[1].kind != "store"),
                 credentials=uses.credentials,
             )
             requests.append(request)

@@ -1,4 +1,4 @@
-"""Decide whether an administrator has granted a host, file or secret to an environment.
+"""Decide whether an administrator has granted a host, store, file or secret to an environment.
 
 This module is pure: callers resolve host names and symbolic links.
 """
@@ -23,7 +23,9 @@ from molecule.model.settings.outbound_list import Destination, OutboundList
 RECORD_KIND: Final = "outbound_grant"
 """Each grant is one replicated record, so that concurrent deployments never conflict."""
 
-type Kind = Literal["host", "file", "secret", "connector", "site", "recorded"]
+_LEAVES_FOLDER: Final = re.compile(r"\.\.|[%\\]")
+
+type Kind = Literal["host", "store", "file", "secret", "connector", "site", "recorded"]
 
 
 @dataclass(frozen=True, slots=True, order=True)
@@ -90,6 +92,8 @@ class Grants:
         names = [exact.name]
         if exact.kind == "file" and ".." not in (path := PurePosixPath(exact.name)).parts:
             names += map(str, path.parents)
+        elif exact.kind == "store" and not _LEAVES_FOLDER.search(exact.name):
+            names += (exact.name[: slash.end()] for slash in re.finditer("/", exact.name))
         sites = ("", site)
         if any(Grant(exact.kind, n, exact.credential, s) in self.all for n in names for s in sites):
             return True
@@ -145,6 +149,8 @@ def refusal(environment: str, destination: Destination, credential: str = "") ->
         command = ["environment", "outbound", "allow", environment, option, name]
         command += ["--port", str(destination.port)] if destination.port else []
     problem = f"{environment} has no grant for the {Grant.of(destination, credential).label}"
+    if destination.kind == "store":
+        return f"{problem}; deploy the connection, and have an administrator approve it"
     if destination.kind == "file" and not name.startswith("/"):
         return f"{problem}; write an absolute path, or have an administrator deploy the connection"
     return f"{problem}; to allow it, an administrator runs `molecule {shlex.join(command)}`"
@@ -163,6 +169,7 @@ def shared_places(by_environment: Mapping[str, Grants]) -> list[tuple[str, str, 
             for grant in places[owner]
             if grant in theirs.all
             or (grant.kind == "file" and theirs.covers(Destination("file", grant.name)))
+            or (grant.kind == "store" and theirs.covers(Destination("store", grant.name)))
         }
 
     return [

@@ -42,7 +42,7 @@ Network = ipaddress.IPv4Network | ipaddress.IPv6Network
 class Destination:
     """Something outside the cluster that a connection uses."""
 
-    kind: Literal["host", "file", "secret", "connector", "site"]
+    kind: Literal["host", "store", "file", "secret", "connector", "site"]
     name: str
     port: int = 0
 
@@ -131,6 +131,8 @@ class OutboundList:
         match destination.kind:
             case "host":
                 return self._host_refusal(name, destination.port)
+            case "store":
+                return None  # A list has no entries for these, so grants decide.
             case "file":
                 return self._file_refusal(name)
             case "secret":

@@ -125,6 +125,8 @@ class GrantStore:
             if credential:  # A binding, if there is one, has its own check.
                 is_bound = bindings.binding(credential) is not None
                 return is_bound or granted.may_send(credential, destination, site)
+            if destination.kind == "store":
+                return False
             return listed is not None and listed.refusal(destination) is None
 
         return Additions(

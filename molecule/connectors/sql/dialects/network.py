@@ -30,6 +30,7 @@ def _discovered(settings: Config) -> Iterator[str]:
 
 NETWORK: Final = Network(
     find=_destinations,
+    store=("url",),
     ports=DEFAULT_PORTS,
     discovers=_discovered,
     negotiated_tls={

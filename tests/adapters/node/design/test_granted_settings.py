@@ -33,17 +33,10 @@ HOST, PORT = "127.0.0.77", 7077
 NOT_PLACES = {
     *("user", "role", "access_key", "client_id", "scope", "signing_name", "catalog_auth"),
     *("catalog_headers", "vended_credentials", "credential_key", "encryption"),
+    "namespace",  # Only a default: a step may name another, within the connection's `url`.
     "authorization_url",  # Only a browser opens it.
 }
 """The settings that differ between environments, but name nothing that a node reaches."""
-ON_THE_SERVER = {
-    ("sftp", "root"),
-    ("object", "url"),
-    ("snowflake", "database"),
-    ("iceberg", "warehouse"),
-    ("iceberg", "namespace"),
-}
-"""The settings that choose a part of a granted server. The credential decides about those."""
 COMPANIONS = {
     ("iceberg", name): {"url": "s3://lake/raw", "catalog": "https://catalog.test"}
     for name in ("endpoint", "region")
@@ -125,8 +118,6 @@ async def test_a_deployer_reaches_no_marker_through_any_setting(api, connector, 
     reachable = []
 
     for name in sorted(secrets | (set(spec.addresses) - exempt)):
-        if (connector, name) in ON_THE_SERVER:
-            continue
         field, others = spec.fields[name], COMPANIONS.get((connector, name), {})
         tried = [others | {name: each} for each in markers(field, example.get(name), tmp_path)]
         refused = [each for each in tried if await is_refused(guard, connection, each)]
@@ -144,3 +135,42 @@ async def test_a_deployer_reaches_no_marker_through_any_setting(api, connector, 
 
     assert reachable == []
     assert (await api("GET promotions"))["items"]
+
+
+MINIO = {"endpoint": "https://minio.test"}
+SERVERS = [
+    ("sql", {"url": "postgresql://dev@db.test/dev", "tls": "verify"}, {"url": url})
+    for url in ("postgresql://dev@db.test/prod", "postgresql://prod@db.test/dev")
+] + [
+    ("object", {"url": "s3://dev"}, {"url": "s3://devices"}),
+    ("object", {"url": "gs://lake/dev"}, {"url": "gs://lake"}),
+    ("delta", {"url": "az://lake/dev"}, {"url": "az://lake/prod"}),
+    ("iceberg", {"url": "s3://lake/dev", "catalog": "https://c.test"}, {"url": "s3://lake/prod"}),
+    ("object", {"url": "s3://dev", **MINIO}, {"endpoint": "https://minio.test/prod"}),
+    ("redis", {"url": "rediss://cache.test"}, {"url": "rediss://cache.test/1"}),
+    ("amqp", {"url": "amqps://u@broker.test/"}, {"url": "amqps://u@broker.test/prod"}),
+    ("ftp", {"host": "f.test", "user": "u", "root": "/dev"}, {"root": "/dev/../prod"}),
+]
+
+
+@pytest.mark.parametrize("has_list", [False, True])
+@pytest.mark.parametrize(("connector", "own", "other"), SERVERS)
+async def test_a_grant_covers_one_store_of_a_server(api, connector, own, other, *, has_list):
+    """These connections have no credential, so the server cannot tell the environments apart."""
+    if has_list:
+        entries = {"hosts": ["*"], "secrets": ["machine:identity"]}
+        await api("PUT environments/dev/outbound", entries)
+    await deploy(api, ADMIN, files_of(connector, own))
+
+    with pytest.raises(ApprovalRequired, match=r"would newly reach the store [^,]+$"):
+        await deploy(api, user("deployer", "dev"), files_of(connector, own | other))
+
+
+async def test_a_grant_of_a_prefix_covers_the_prefixes_in_it(api):
+    await deploy(api, ADMIN, files_of("object", {"url": "s3://lake/dev", **MINIO}))
+    inner = files_of("object", {"url": "s3://lake/dev/inbox", **MINIO})
+
+    await deploy(api, user("deployer", "dev"), inner)
+
+    granted = (await api("GET environments/dev/outbound"))["granted"]
+    assert "store endpoint=https://minio.test url=s3://lake/dev/" in granted
