@@ -40,6 +40,7 @@ from molecule.definition.resources import (
     key_tables,
     route_checks,
     shared_tables,
+    unprotected_credentials,
 )
 from molecule.definition.resources import environment_codec as settings_of
 from molecule.definition.resources.build_records import BuildInputs, BuildRecord, Increment
@@ -411,6 +412,9 @@ class _Builder:
             self.findings.extend(finding for finding in undeclared if finding.file == file)
             if not self.is_stored:
                 self.findings += [x for x in self.parsed[file].refusals if x not in self.findings]
+                settings_file = f"environments/{environment.name}.yaml"
+                for name, what in unprotected_credentials.of_steps(definition, connections):
+                    self.findings.append(Finding(settings_file, 1, 1, f"connections.{name}", what))
             # A called process is part of its callers and has no version of its own.
             if not record.is_called:
                 versions[definition.name] = self._build_version(file, definition, environment)

@@ -245,9 +245,12 @@ def in_environment(package: bytes, settings: bytes, registry: Registry, limits: 
         ),
         hold=opened.hold,
         refusals=tuple(
-            f"environments/{opened.environment.name}.yaml: connections.{each.name}: {problem}"
-            for each in connections
-            if (problem := unprotected_credentials.problem(each))
+            f"environments/{opened.environment.name}.yaml: connections.{name}: {problem}"
+            for name, problem in (
+                *((each.name, unprotected_credentials.problem(each)) for each in connections),
+                *unprotected_credentials.of_steps(opened.definition, opened.connections),
+            )
+            if problem
         ),
     )
 

@@ -47,7 +47,7 @@ def unprotected(
         connection = connections.get(route.connection)
         if not route.credential or not connection or unprotected_credentials.problem(connection):
             continue
-        if what := unprotected_credentials.problem(connection, has_route_credential=True):
+        if what := unprotected_credentials.problem(connection, "the route's credential"):
             file = f"environments/{environment.name}.yaml"
             yield Finding(file, 1, 1, f"connections.{connection.name}", what)
 

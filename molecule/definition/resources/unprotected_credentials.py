@@ -1,28 +1,41 @@
 """Find the credentials that a connection would expose on the network without saying so.
 
 A connector declares its hosts and URL schemes in `Network`, and in each credential field whether
-the secret is sent. A `tls` setting that weakens the connection is the statement of intent.
+the secret is sent. A header or query parameter has no declaration, so its name decides. A `tls`
+setting that weakens the connection is the statement of intent.
 """
 
 import ipaddress
-from collections.abc import Iterator
+import re
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Final
 
 from molecule.component.config import Config
 from molecule.component.network import Network, optional_text
 from molecule.component.spec import Field, FieldKind
+from molecule.definition.process.model import ProcessDefinition
 from molecule.definition.resources import destinations
 from molecule.definition.resources.build_results import Connection
+from molecule.expression.template import Template
 from molecule.model.settings.outbound_list import Destination
 
 _TOKEN_SERVER: Final = Network(urls=("token_url",))
 _PROXY: Final = Network(urls=("proxy",))
+_REQUEST_HEAD: Final = re.compile(r"(?:.+_)?(?:headers|query)")
+_SECRET_NAME: Final = re.compile(
+    r"(?!.*(?:page|next|skip|sync|delta|continuation).?token)"
+    r".*(?:authorization|cookie|passw(?:or)?d|secret|token|(?:api|access|auth|subscription).?key)",
+    re.IGNORECASE,
+)
 
 type _Hop = tuple[Destination, str]
 
 
-def problem(connection: Connection, *, has_route_credential: bool = False) -> str:
-    """Return why a new deployment must refuse a connection, with the line to add, or ""."""
+def problem(connection: Connection, other_secret: str = "") -> str:
+    """Return why a new deployment must refuse a connection, with the line to add, or "".
+
+    `other_secret` describes a secret that a route or a step sends through the connection.
+    """
     config, network = connection.config, destinations.known_network(connection)
     if network is None or optional_text(config, "tls") == "off":
         return ""
@@ -35,7 +48,7 @@ def problem(connection: Connection, *, has_route_credential: bool = False) -> st
             )
     fields = connection.spec.fields
     secrets = [name for name, field in fields.items() if _is_sent(name, field, config)]
-    secrets += ["the route's credential"] if has_route_credential else []
+    secrets += filter(None, (*_written_secrets(config, fields), other_secret))
     for secret in secrets:
         for host, scheme in _hops(secret, network, config):
             if scheme == "http" and _is_remote(host):
@@ -44,6 +57,29 @@ def problem(connection: Connection, *, has_route_credential: bool = False) -> st
                     ", or add `tls: off` if that is intended" if has_switch else ""
                 )
     return ""
+
+
+def of_steps(
+    definition: ProcessDefinition, connections: Mapping[str, Connection]
+) -> Iterator[tuple[str, str]]:
+    """Yield each connection that only the headers or query of a step make unsafe, and why."""
+    for step in definition.declared_steps():
+        connection = connections.get(step.connections[0]) if step.connections else None
+        if connection is None:
+            continue
+        names = (name for name in ("headers", "query", "extra_query") if name in step.config)
+        if (secret := next(_written_secrets(step.config, names), "")) and not problem(connection):
+            described = f"{secret} of the step {step.path} in {definition.name}"
+            if what := problem(connection, described):
+                yield connection.name, what
+
+
+def _written_secrets(config: Config, fields: Iterable[str]) -> Iterator[str]:
+    """Yield each header and query parameter that is named like a secret."""
+    for field in filter(_REQUEST_HEAD.fullmatch, fields):
+        value = config.anything(field)
+        if isinstance(entries := value.shape if isinstance(value, Template) else value, Mapping):
+            yield from (f"{field}.{name}" for name in entries if _SECRET_NAME.fullmatch(str(name)))
 
 
 def _is_sent(name: str, field: Field, config: Config) -> bool:

@@ -107,6 +107,10 @@ def test_a_proxy_password_needs_the_line_too(type_):
         ("http", {"base_url": "https://a.test", "token_url": "http://t.test", **OAUTH2}, "t.test"),
         ("http", {"base_url": "http://a.test", "token_url": "https://t.test", **OAUTH2}, "a.test"),
         ("http", {"base_url": "http://a.test"}, ""),
+        ("http", {"base_url": "http://a.test", "headers": {"X-API-Key": "k"}}, "a.test"),
+        ("http", {"base_url": "http://a.test", "query": {"access_token": "k"}}, "a.test"),
+        ("http", {"base_url": "http://a.test", "headers": {"Idempotency-Key": "k"}}, ""),
+        ("http", {"base_url": "https://a.test", "headers": {"Cookie": "k"}}, ""),
         ("http", {"base_url": "http://a.test", "credential": "env:LISTENER_KEY"}, ""),
         ("as2", {**example("as2"), "partner_receipt_url": "http://r.test"}, "r.test"),
         ("as2", {**example("as2"), "base_url": "http://a.test", "auth": 0, "credential": 0}, ""),
@@ -119,10 +123,10 @@ def test_only_an_exposed_credential_is_refused(type_, settings, host):
     assert errors(type_, settings, is_stored=True) == ""
 
 
-def build(settings, routes="{}", *, is_stored=False):
+def build(settings, routes="{}", *, is_stored=False, step=""):
     files = {
         "processes/p.yaml": "molecule: 2\nprocess: p\n"
-        "steps: [{id: s, type: http.request, connection: c, path: /a}]",
+        f"steps: [{{id: s, type: http.request, connection: c, path: /a, {step}}}]",
         "connections/c.yaml": "connection: c\nconnector: http",
         "environments/dev.yaml": "environment: dev\n"
         f"connections:\n  c: {json.dumps(settings)}\nroutes: {routes}",
@@ -146,6 +150,19 @@ def test_a_stored_connection_opens_and_preflight_names_the_line():
         "environments/dev.yaml: connections.c: credential would travel unencrypted to a.test; "
         "use https://, or add `tls: off` if that is intended"
     )
+
+
+def test_a_secret_in_the_headers_of_a_step_counts_for_its_connection():
+    settings, step = {"base_url": "http://a.test"}, "headers: {Authorization: 'Bearer ${token}'}"
+    (refusal,) = build(settings, step=step).findings
+    assert refusal.what.startswith("headers.Authorization of the step s in p would travel unencr")
+    assert not build(settings | {"tls": "off"}, step=step).findings
+    assert not build(settings, step="query: {pageToken: '${next}'}").findings
+
+    built = build(settings, step=step, is_stored=True)
+    version, stored = built.versions[0].package, built.environment_settings
+    (named,) = version_description.refusals(version, REGISTRY, LIMITS, stored)
+    assert named.endswith(refusal.what)
 
 
 def test_the_credential_of_a_route_counts_for_its_connection():
