@@ -44,6 +44,13 @@ class Grant:
     site: str = ""
     """A site's name, or `KEY=VALUE` labels separated by commas. Empty: the hub and all sites."""
 
+    @property
+    def role_and_scope(self) -> str:
+        """The grant without its subject, such as `operator (environment prod)`."""
+        scope = {"environment": self.environment, "process": self.process, "site": self.site}
+        limits = [f"{kind} {value}" for kind, value in scope.items() if value not in (ANY, "")]
+        return f"{self.role} ({', '.join(limits)})" if limits else self.role
+
 
 @dataclass(frozen=True, slots=True)
 class Right:

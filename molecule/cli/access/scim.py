@@ -19,6 +19,11 @@ def status(*, shared: CommonOptions = SHARED) -> None:
             "warning: SCIM cannot deactivate the unmatched users; make the provider's `userName` "
             "equal to the name under which they sign in (see `oidc.username_claim`)"
         )
+    if view.get("withheld_grants"):
+        output.print_status(
+            "warning: the withheld grants are older than their users; if one is meant for its "
+            "user, make it again with `molecule role grant`"
+        )
 
 
 @app.command

@@ -16,6 +16,11 @@ class ScimStatusShape(OpenShape):
     unmatched_users: list[str] = Field(
         description="Up to 100 external users with a session or API token, but no SCIM user."
     )
+    withheld_grants: list[str] = Field(
+        default_factory=list,
+        description="Up to 100 grants that a name had before its user was provisioned, and that "
+        "have not been made again.",
+    )
 
 
 class ScimUserShape(OpenShape):

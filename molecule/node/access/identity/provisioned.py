@@ -9,6 +9,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
+from molecule.access.grants import Grant
 from molecule.model.errors import Forbidden
 from molecule.node.access.identity.records import USERS
 from molecule.node.access.record_store import RecordKind, RecordStore
@@ -37,6 +38,8 @@ USER_IDS: Final = RecordKind("scim_user_name", str)
 GROUP_IDS: Final = RecordKind("scim_group_name", str)
 MEMBERSHIPS: Final = RecordKind("scim_member", bool)
 """One record named `GROUP_ID/USER_ID` per member, because a large group exceeds one record."""
+WITHHELD_GRANTS: Final = RecordKind("scim_withheld_grant", Grant)
+"""The grants that a name had before its user was provisioned. They give no rights."""
 KINDS: Final = tuple(
     kind.name for kind in (SCIM_USERS, SCIM_GROUPS, USER_IDS, GROUP_IDS, MEMBERSHIPS)
 )

@@ -68,9 +68,10 @@ class UserApi:
         elif (arguments["environment"], arguments["process"]) != (ANY, ANY):
             raise InvalidInput("an environment or process limits a role; name the role too")
         if inherited and not arguments.get("keep_grants"):
+            roles = ", ".join(sorted(each.role_and_scope for each in inherited))
             raise Conflict(
                 f"the name {name} already has grants, which the new user would get: "
-                f"{', '.join(sorted(map(_describe, inherited)))}. If they are meant for this user, "
+                f"{roles}. If they are meant for this user, "
                 "add --keep-grants; otherwise revoke them, or choose another name"
             )
         warnings = await self._hasher.check_policy(arguments["password"], name)
@@ -201,12 +202,6 @@ def _view(name: str, user: User) -> View:
         "created_at_ms": user.created_at_ms,
         "meets_password_policy": user.meets_password_policy,
     }
-
-
-def _describe(grant: Grant) -> str:
-    scope = {"environment": grant.environment, "process": grant.process, "site": grant.site}
-    limits = [f"{kind} {value}" for kind, value in scope.items() if value not in (ANY, "")]
-    return f"{grant.role} ({', '.join(limits)})" if limits else grant.role
 
 
 def _new_stamp() -> str:

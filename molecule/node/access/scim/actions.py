@@ -19,11 +19,12 @@ from molecule.node.access.identity.provisioned import (
     SCIM_GROUPS,
     SCIM_USERS,
     USER_IDS,
+    WITHHELD_GRANTS,
     ScimResource,
     fold,
     is_deactivated,
 )
-from molecule.node.access.identity.records import SESSIONS, TOKENS
+from molecule.node.access.identity.records import SESSIONS, TOKENS, USERS
 from molecule.node.access.identity.tokens import grant_deletions
 from molecule.node.access.record_store import RecordKind, RecordStore
 from molecule.node.access.rights_directory import GRANTS, grant_name
@@ -33,6 +34,7 @@ from molecule.wire.v1 import commands_pb2 as c
 
 _log = structlog.get_logger(__name__)
 
+_WITHHELD_LISTED_MS: Final = 30 * 86_400_000
 _NAME_LENGTH_MAX: Final = 255
 _ATTRIBUTE_BYTES_MAX: Final = 8 * 1024
 _MEMBERS_MAX: Final = 20_000
@@ -108,24 +110,40 @@ class ScimActions:
     def _store_user(self, user_id: str, old: ScimResource | None, new: ScimResource) -> _Changes:
         yield from self._claim_name(USER_IDS, new.name, user_id)
         if old is None or fold(old.name) != fold(new.name):
-            self._log_earlier_grants(new.name)
+            yield from self._withhold_grants(new.name, former_name=old.name if old else "")
         if old is not None and fold(old.name) != fold(new.name):
             yield from self._retire_user_name(old.name, successor=new.name)
         # A reactivation must not revive a credential that was created during the deactivation.
         if new.is_disabled or is_deactivated(self._records, new.name):
             yield from self._revoke_credentials(new.name)
 
-    def _log_earlier_grants(self, name: str) -> None:
-        """Report grants made ahead. They apply with or without SCIM, so refusing would not help."""
-        subject = fold(f"user:{name}")
-        grants = self._records.all(GRANTS).values()
-        if roles := {grant.role for grant in grants if fold(grant.subject) == subject}:
-            _log.warning("scim_user_has_earlier_grants", user=name, roles=sorted(roles))
+    def _withhold_grants(self, name: str, *, former_name: str) -> _Changes:
+        """Take away the grants of a name, which may have been meant for an earlier person.
+
+        Refusing the user would not do: a sign-in needs no SCIM user, and would still get them.
+        """
+        grants = self._records.all(GRANTS)
+        own = {
+            replace(grant, subject=f"user:{name}")
+            for grant in grants.values()
+            if fold(grant.subject) == fold(f"user:{former_name}")
+        }
+        for record_name, grant in grants.items():
+            if fold(grant.subject) != fold(f"user:{name}") or grant in own:
+                continue
+            if not self._records.version(USERS, grant.subject.removeprefix("user:")):
+                _log.warning("scim_grant_withheld", user=name, role=grant.role)
+                yield GRANTS.delete(record_name)
+                until_ms = self._now_ms() + _WITHHELD_LISTED_MS
+                yield WITHHELD_GRANTS.put(record_name, grant, expires_at_ms=until_ms)
 
     def _retire_user_name(self, name: str, *, successor: str = "") -> _Changes:
         """Refuse a name, and leave nothing for the next user of that name to inherit."""
         yield USER_IDS.put(fold(name), "")
         yield from self._revoke_credentials(name)
+        for record_name, grant in self._records.all(WITHHELD_GRANTS).items():
+            if fold(grant.subject) == fold(f"user:{name}"):
+                yield WITHHELD_GRANTS.delete(record_name)
         for record_name, grant in self._records.all(GRANTS).items():
             if fold(grant.subject) == fold(f"user:{name}"):
                 yield GRANTS.delete(

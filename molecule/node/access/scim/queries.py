@@ -9,13 +9,15 @@ from molecule.node.access.identity.provisioned import (
     SCIM_GROUPS,
     SCIM_USERS,
     USER_IDS,
+    WITHHELD_GRANTS,
     fold,
 )
 from molecule.node.access.identity.records import SESSIONS, TOKENS, USERS
 from molecule.node.access.record_store import RecordStore
+from molecule.node.access.rights_directory import GRANTS
 from molecule.node.operation_handlers import View, handles_read
 
-_UNMATCHED_SHOWN_MAX: Final = 100
+_SHOWN_MAX: Final = 100
 
 
 class ScimQueries:
@@ -90,11 +92,17 @@ class ScimQueries:
             if not records.version(USERS, name) and not records.version(USER_IDS, fold(name))
         )
         users = records.all(SCIM_USERS)
+        withheld = sorted(
+            f"{grant.subject}: {grant.role_and_scope}"
+            for name, grant in records.all(WITHHELD_GRANTS).items()
+            if records.version(WITHHELD_GRANTS, name) and not records.version(GRANTS, name)
+        )
         return {
             "users": len(users),
             "deactivated_users": sum(user.is_disabled for user in users.values()),
             "groups": len(records.all(SCIM_GROUPS)),
-            "unmatched_users": unmatched[:_UNMATCHED_SHOWN_MAX],
+            "unmatched_users": unmatched[:_SHOWN_MAX],
+            "withheld_grants": withheld[:_SHOWN_MAX],
         }
 
 

@@ -9,7 +9,6 @@ import httpx2
 import pytest
 from scim2_client.engines.httpx2 import SyncSCIMClient
 from scim2_tester import check_server
-from structlog.testing import capture_logs
 
 from molecule.access.policy import ADMIN
 from molecule.model.errors import Forbidden
@@ -199,13 +198,23 @@ async def test_a_session_that_raced_with_the_deactivation_never_works(node, prov
     await node.actor(await sign_in(node, "u1"))
 
 
-async def test_grants_made_ahead_are_logged(node, provider):
-    await node.send("POST /grants", subject="user:u1", role="admin")
-    with capture_logs() as logs:
+@pytest.mark.parametrize("is_renamed", [False, True])
+async def test_earlier_grants_of_a_name_are_withheld_until_they_are_made_again(
+    node, provider, is_renamed
+):
+    grant = {"subject": "user:u1", "role": "operator", "environment": "prod"}
+    await node.send("POST /grants", **grant)
+    if is_renamed:
+        await provider.patch(f"Users/{await provider.user('u0')}", op("replace", "userName", "U1"))
+    else:
         await provider.user("u1")
-        await provider.user("u2")
-    found = [each for each in logs if each["event"] == "scim_user_has_earlier_grants"]
-    assert [(each["user"], each["roles"]) for each in found] == [("u1", ["admin"])]
+
+    assert not (await node.actor(await sign_in(node, "u1"))).rights
+    status = await node.send("GET /scim")
+    assert status["withheld_grants"] == ["user:u1: operator (environment prod)"]
+    await node.send("POST /grants", **grant)
+    assert (await node.actor(await sign_in(node, "u1"))).rights
+    assert (await node.send("GET /scim"))["withheld_grants"] == []
 
 
 async def test_grants_follow_a_rename_and_are_not_inherited(node, provider):
