@@ -92,7 +92,11 @@ async def run(root):
         application.add_routes(_snapshots(root / "hub"))
         ledger = await showcase.serve(stack, application)
         hub, first, second, _new = await asyncio.gather(
-            start("hub", hub=True), start("first"), start("second"), start("new")
+            start("hub", hub=True),
+            *(
+                start(name, settings={"security": {"trust_hub": True}})
+                for name in ("first", "second", "new")
+            ),
         )
         tokens = [
             (await hub.call("POST", "/sites", {"name": name, "labels": {"kind": "clinic"}}))[

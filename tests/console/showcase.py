@@ -94,7 +94,7 @@ async def run(folder, *, nodes, timing_profile):
             nodes=1,
             timing_profile="relaxed",
             cluster="plant",
-            settings={"site": sample_sites.SETTINGS},
+            settings={"site": sample_sites.SETTINGS, "security": {"trust_hub": True}},
         )
         cluster, application = showcase.cluster, web.Application()
         application.add_routes(showcase.routes())

@@ -155,6 +155,11 @@ def test_a_hub_sends_a_version_in_language_1_to_new_sites_of_both_releases(tmp_p
                 token = hub.call("POST", "sites", {"name": name})["token"]
                 site.call("PUT", "uplink", {"token": token, "proxy": "none"})
                 hub.call("PUT", "environments/dev/sites", {"sites": sorted({"old", name})})
+                if release == "current":
+                    pending = wait_for(
+                        lambda site=site: site.get("promotions")["items"], "a request"
+                    )
+                    site.call("POST", f"promotions/{pending[0]['id']}/approve", {"reason": "ok"})
                 wait_for(lambda site=site: site.get("processes")["items"], "the deployment")
                 body = {"process": "save", "input": {"id": name}}
                 ended = site.call("POST", "executions?wait=60s", body, key=name)

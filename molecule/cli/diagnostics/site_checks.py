@@ -9,7 +9,7 @@ from molecule.cli.client.output import pluralize
 TRUST: Final = {
     "full": "the hub's deployers can read this site's files and send its data anywhere",
     "partial": "some of the hub's environments have no allow list, or may use all hosts or files",
-    "restricted": "the hub's processes can use only the hosts and files on the allow lists",
+    "restricted": "the hub's processes can use only the hosts and files that the site has allowed",
     "none": "the site refuses the hub's deployments until their environment has an allow list",
     "unknown": "the site has not reported it",
 }

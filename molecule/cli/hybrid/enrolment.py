@@ -68,11 +68,6 @@ def add(
         )
         flags = "".join(f" --environment {shlex.quote(one)}" for one in environment)
         print(f"molecule site connect {added['token']}{flags}")
-        if not environment and not renew:
-            output.print_status(
-                "add `--environment NAME` to it, so that the hub's deployers cannot read the "
-                "site's files or send its data anywhere"
-            )
         choices = "".join(f"\n  {key:<9} {each.summary}" for key, each in POLICIES.items())
         output.print_status(
             f"with `--policy NAME`, the site chooses what this hub may do:{choices}"

@@ -25,9 +25,12 @@ from molecule.model.hybrid import deployment
 from molecule.model.hybrid.deployment import PlanReply, PlanRequest
 from molecule.model.runtime.versions import process_sites
 from molecule.model.settings import site_overrides
+from molecule.model.settings.outbound_grants import Grant
 from molecule.node.access import promotion_rules, visibility
 from molecule.node.moves import missing_values
+from molecule.node.tenants import grant_store
 from molecule.node.tenants.destination_checks import Uses
+from molecule.node.tenants.grant_store import GrantStore
 from molecule.node.tenants.site_destinations import SiteDestinations
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
@@ -70,6 +73,10 @@ class PlanChecks:
             holds = _reasons(error)
         except InvalidProcess as error:
             refusals = _reasons(error)
+        if ungranted := await self._ungranted(request):
+            places = grant_store.describe(ungranted)
+            message = f"an administrator at the site must approve that it reaches {places}"
+            holds.append(message[: deployment.PROBLEM_LENGTH_MAX])
         rule = promotion_rules.rule_of(state, environment)
         active = {str(each.process): str(each.version) for each in state.deployed_in(environment)}
         if rule and rule.tests and request.versions.items() - active.items():
@@ -86,6 +93,16 @@ class PlanChecks:
             ),
             abilities=site_abilities.of(state, request.requires),
         )
+
+    async def _ungranted(self, request: PlanRequest) -> list[Grant]:
+        context = self._context
+        trusts_hub = context.config.security.trust_hub
+        grants = GrantStore(context.records, context.state, context.sources, trusts_hub)
+        if grants.trusts_hub_in(request.environment):
+            return []
+        granted = await grants.current(request.environment)
+        places = (place for _, place in request.destinations if place.kind != "site")
+        return sorted({Grant.of(place) for place in places if not granted.covers(place)})
 
     async def warnings(
         self, environment: str, build: w.WorkerReply, left_alone: Collection[str]
@@ -237,5 +254,5 @@ class PlanChecks:
 
 
 def _reasons(error: InvalidProcess) -> list[str]:
-    findings = error.findings[: deployment.WARNINGS_MAX - 1]  # The promotion rule may add one.
+    findings = error.findings[: deployment.WARNINGS_MAX - 2]  # Grants and the rule add one each.
     return [f"{each.where}: {each.what}"[: deployment.PROBLEM_LENGTH_MAX] for each in findings]

@@ -13,8 +13,9 @@ from molecule.model.errors import (
 from molecule.model.hybrid import policy_refusals
 from molecule.model.hybrid.deployment import PROBLEM_LENGTH_MAX, Problem
 from molecule.model.hybrid.report import Trust
-from molecule.model.settings import credential_bindings, outbound_list
+from molecule.model.settings import credential_bindings, outbound_grants, outbound_list
 from molecule.model.settings.outbound_list import OutboundList
+from molecule.model.settings.security_settings import SecuritySettings
 from molecule.node.access import promotion_rules, site_attachment_records
 
 
@@ -78,22 +79,25 @@ def outbound_refusal(
     )
 
 
-def trust(state: ClusterState, residency: Residency, *, is_regulated: bool) -> Trust:
+def trust(state: ClusterState, residency: Residency, security: SecuritySettings) -> Trust:
     """Return how far the site trusts the hub's deployers."""
     lists = state.access.kinds.get(outbound_list.RECORD_KIND, {})
-    if not lists and not is_regulated:
-        return "full"
-    if open_environments(state, residency):
+    if not lists and not security.is_regulated:
+        return "full" if security.trust_hub else "restricted"
+    if open_environments(state, residency, security):
         return "partial"
     return "restricted" if any(map(residency.includes, lists)) else "none"
 
 
-def open_environments(state: ClusterState, residency: Residency) -> list[str]:
-    """Return the hub's environments that run without a list, or may use all hosts or files."""
+def open_environments(
+    state: ClusterState, residency: Residency, security: SecuritySettings
+) -> list[str]:
+    """Return the environments in which neither grants nor a narrow list limit the hub."""
     lists = state.access.kinds.get(outbound_list.RECORD_KIND, {})
     unlisted = [
         name
         for name, settings in state.environments.items()
+        if security.trust_hub
         if name not in lists and site_attachment_records.is_from_hub(settings.actor)
     ]
     wide = [name for name, record in lists.items() if _is_wide(OutboundList.decode(record.value))]
@@ -105,10 +109,16 @@ def _is_wide(allowed: OutboundList) -> bool:
 
 
 def policy_version(state: ClusterState, environment: str) -> str:
-    """Return a value that changes with the environment's allow list, bindings and rule."""
+    """Return a value that changes with the environment's allow list, bindings, rule and grants."""
     kinds = (outbound_list.RECORD_KIND, credential_bindings.RECORD_KIND, promotion_rules.RULES.name)
     records = (state.access.get(kind, environment) for kind in kinds)
-    return "/".join(str(record.version if record else 0) for record in records)
+    # The grants that a hub's own attempt adds must not make it repeat a rejected request.
+    grants = sum(
+        name.rpartition("/")[0] == environment
+        and not site_attachment_records.is_from_hub(record.actor)
+        for name, record in state.access.kinds.get(outbound_grants.RECORD_KIND, {}).items()
+    )
+    return "/".join(map(str, (*(record.version if record else 0 for record in records), grants)))
 
 
 def describe_error(residency: Residency, error: MoleculeError, environment: str = "") -> Problem:

@@ -142,16 +142,18 @@ class LeaderQueries:
         if uplink is None:
             return None
         state, residency = self._context.state(), self._context.residency
-        is_regulated = self._context.config.security.is_regulated
+        security = self._context.config.security
         return {
             "site": uplink.site,
             "link": link_view(
                 self._context.link_states.get(HUB), is_enrolled=True, now_ms=wall_ms()
             ),
             "policy": policy_of(self._context.residency.settings).model_dump(mode="json"),
-            "trust": site_policy.trust(state, residency, is_regulated=is_regulated),
+            "trust": site_policy.trust(state, residency, security),
             "open_environments": list(
-                filter(visibility.includes, site_policy.open_environments(state, residency))
+                filter(
+                    visibility.includes, site_policy.open_environments(state, residency, security)
+                )
             ),
             "blocked_changes": [
                 {

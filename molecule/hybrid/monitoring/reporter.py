@@ -93,11 +93,7 @@ class Reporter:
             declared=await self._queues.names(),
             voters=context.voters(),
             disks=context.disks(),
-            trust=site_policy.trust(
-                context.state(),
-                context.residency,
-                is_regulated=context.config.security.is_regulated,
-            ),
+            trust=site_policy.trust(context.state(), context.residency, context.config.security),
             now_ms=self._now_ms(),
         )
         if not self._is_policy_current():

@@ -28,6 +28,10 @@ class SecuritySettings(Settings):
     """Time without activity after which a session ends, or 0 for no limit. Default: 15 minutes
     under the regulated profile, and otherwise 0.
     """
+    trust_hub: bool = False
+    """Whether a site lets its hub's deployments reach new hosts, files and node secrets without an
+    approval at the site. Allow lists still apply.
+    """
 
     @field_validator("idle_timeout_ms")
     @classmethod

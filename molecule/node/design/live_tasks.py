@@ -28,7 +28,6 @@ from molecule.node.access.payloads.payload_guard import READ_PAYLOADS
 from molecule.node.design.worker_tasks import WorkerTasks
 from molecule.node.operation_handlers import ActionCall, View, handles_action
 from molecule.node.queries.deployed.deployed_files import DeployedFiles
-from molecule.node.tenants import grant_store
 from molecule.node.tenants.grant_store import GrantStore
 from molecule.wire.v1 import worker_pb2 as w
 
@@ -101,7 +100,7 @@ class LiveTasks:
             )
         require_unguarded(state, environment)
         deployed = await self._deployed.under(actor, environment, files)
-        if not grant_store.may_grant(actor):
+        if not self._grants.may_grant(actor, environment):
             deployed.grants = (await self._grants.current(environment)).encode()
         if apply_checks.may_change_everything(actor, environment):
             return deployed

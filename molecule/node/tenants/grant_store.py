@@ -49,14 +49,16 @@ class Additions:
     has_connections: bool = False
 
 
-def may_grant(actor: Actor) -> bool:
-    """Return whether the actor is an administrator, or a hub, whose own gate has been passed."""
-    if actor.kind is ActorKind.HUB and not actor.limits:
-        return True
+def is_administrator(actor: Actor) -> bool:
+    """Return whether the actor administers this cluster, which a user of its hub never does."""
+    return actor.kind is not ActorKind.HUB and _has_permission(actor)
+
+
+def _has_permission(actor: Actor) -> bool:
     # A site's policy never lets a hub's user change its lists, so only the hub's roles count.
     unlimited = replace(actor, limits=()) if actor.kind is ActorKind.HUB else actor
     return policy.allows(replace(unlimited, owner=None), ALLOW_OUTBOUND.permission) and (
-        actor.owner is None or may_grant(actor.owner)
+        actor.owner is None or _has_permission(actor.owner)
     )
 
 
@@ -73,11 +75,23 @@ class GrantStore:
     records: RecordStore
     state: Callable[[], ClusterState]
     sources: SourceQueries
+    trusts_hub: bool = False
 
     @property
     def can_store(self) -> bool:
         """Whether the upgrade is finalized, so that every node knows grants."""
         return self.state().rules_version >= _GRANTS_RULES
+
+    def trusts_hub_in(self, environment: str) -> bool:
+        """Return whether this site leaves grants to its hub. An allow list then limits the hub."""
+        return self.trusts_hub or bool(outbound_views.stored_list(self.state(), environment))
+
+    def may_grant(self, actor: Actor, environment: str) -> bool:
+        """Return whether the actor's deployments and drafts need no earlier grant."""
+        if actor.kind is not ActorKind.HUB:
+            return is_administrator(actor)
+        # A rollout has no limits, and has passed the hub's own check of grants.
+        return self.trusts_hub_in(environment) and (not actor.limits or _has_permission(actor))
 
     async def current(self, environment: str) -> Grants:
         """Return the stored grants or, before there are any, what the environment uses."""
@@ -97,6 +111,7 @@ class GrantStore:
         An administrator also grants the connections in `files` that no process uses yet.
         """
         environment = content.environment
+        may_grant = self.may_grant(actor, environment)
         current = await self.sources.settings(environment)
         settings = settings if content.changes_settings else current
         is_redirected = content.changes_settings and _addresses(settings) != _addresses(current)
@@ -110,7 +125,7 @@ class GrantStore:
             return Additions()
         named = {
             path: text.decode("utf-8-sig", errors="replace")
-            for path, text in (files if may_grant(actor) else {}).items()
+            for path, text in (files if may_grant else {}).items()
             if path.startswith(("connections/", "connectors/"))
         }
         uses = await self._uses(packages, settings, named, with_stored=is_redirected)
@@ -131,7 +146,7 @@ class GrantStore:
 
         return Additions(
             tuple(sorted({Grant.of(*use) for use in missing})),
-            needs_administrator=not may_grant(actor) and not all(is_permitted(*u) for u in missing),
+            needs_administrator=not may_grant and not all(is_permitted(*u) for u in missing),
             has_connections=bool(uses or orjson.loads(settings or b"{}").get("connections")),
         )
 

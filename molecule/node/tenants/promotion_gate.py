@@ -142,7 +142,7 @@ class PromotionGate:
 
     async def ungranted(self, proposal: Proposal) -> str:
         """Name what the proposal would reach only after an administrator's approval."""
-        if grant_store.may_grant(proposal.actor):
+        if self.grants.may_grant(proposal.actor, proposal.environment):
             return ""
         content = promotion_records.content_of(
             self._state(), proposal.environment, proposal.commands
@@ -263,7 +263,8 @@ class PromotionGate:
         )
         approver, cause = f"a user other than {request.person}", ""
         if request.grants:
-            approver = "an administrator"
+            is_from_hub = proposal.actor.kind is ActorKind.HUB
+            approver = "an administrator at the site" if is_from_hub else "an administrator"
             cause = f"; it would newly reach {grant_store.describe(request.grants)}"
         raise ApprovalRequired(
             f"nothing is deployed yet: promotion {request.id} is pending until {approver} runs "

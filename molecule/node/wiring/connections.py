@@ -26,15 +26,15 @@ def build_connection_handlers(
     deployed: DeployedFiles,
     deployer: Deployer,
     credentials: CredentialActions,
+    trusts_hub: bool = False,
 ) -> tuple[object, ...]:
     """Return the owners of the read and action handlers."""
     tasks = WorkerTasks(ask_worker)
+    grants = GrantStore(deployer.records, state, sources, trusts_hub)
     return (
         ConnectionFileQueries(state, sources),
         ConnectionDeployer(
             deployer=deployer, state=state, sources=sources, deployed=deployed, tasks=tasks
         ),
-        ConnectionChecks(
-            LiveTasks(tasks, deployed, GrantStore(deployer.records, state, sources)), credentials
-        ),
+        ConnectionChecks(LiveTasks(tasks, deployed, grants), credentials),
     )

@@ -57,10 +57,11 @@ def build_design_handlers(
     store: StateStore,
     payloads: PayloadStore,
     limits: Limits,
+    trusts_hub: bool = False,
 ) -> tuple[object, ...]:
     """Return the owners of the design API's read and action handlers."""
     tasks = WorkerTasks(ask_worker)
-    live = LiveTasks(tasks, deployed, GrantStore(records, state, sources))
+    live = LiveTasks(tasks, deployed, GrantStore(records, state, sources, trusts_hub))
     executions = ExecutionQueries(state=state, store=store, page_size_max=1)
     return (
         build_replays(

@@ -208,6 +208,7 @@ def build_gateway_service(deps: GatewayDependencies) -> GatewayService:
     identity.authenticator.validators.insert(0, local_api.authenticate)
     hybrid_context = _build_hybrid_context(deps, sources, local_api)
     tenants = build_tenants(
+        trusts_hub=deps.config.security.trust_hub,
         moves=HubPlanner(hybrid_context),
         ask_worker=deps.ask_worker,
         replays=build_replays(
@@ -239,6 +240,7 @@ def build_gateway_service(deps: GatewayDependencies) -> GatewayService:
         *tenants.handlers,
         BindingHandlers(_build_bindings(deps)),
         *build_design_handlers(
+            trusts_hub=deps.config.security.trust_hub,
             limits=deps.config.limits,
             state=deps.state,
             ask_worker=deps.ask_worker,
@@ -249,6 +251,7 @@ def build_gateway_service(deps: GatewayDependencies) -> GatewayService:
             payloads=deps.payloads,
         ),
         *build_connection_handlers(
+            trusts_hub=deps.config.security.trust_hub,
             state=deps.state,
             ask_worker=deps.ask_worker,
             sources=sources,

@@ -43,11 +43,12 @@ def build_tenants(
     moves: MovePlanner,
     ask_worker: AskWorker,
     limits: Limits,
+    trusts_hub: bool = False,
 ) -> TenantComponents:
     """Construct this node's components for environments as tenants."""
     store = ChangeSetStore(records, wall_ms)
     replay = RequiredReplays(replays, state, sources, limits)
-    grants = GrantStore(records, state, sources)
+    grants = GrantStore(records, state, sources, trusts_hub)
     gate = PromotionGate(
         grants=grants,
         store=store,

@@ -39,6 +39,8 @@ class Spec:
     """Whether the last voter is a witness."""
     environ: Mapping[str, str] = field(default_factory=dict)
     """Additional environment variables of each node."""
+    trusts_hub: bool = True
+    """False is the product's default, under which a site must approve each new destination."""
 
 
 class _LocalClusterWithVariables(LocalCluster):
@@ -81,6 +83,10 @@ class Member(Cluster):
         for node in place.nodes:
             settings = yaml.safe_load(node.config.read_text())
             settings |= {"site": dict(self.spec.site), **self.spec.settings}
+            settings["security"] = {
+                "trust_hub": self.spec.trusts_hub,
+                **settings.get("security", {}),
+            }
             node.config.write_text(yaml.safe_dump(settings))
         return _LocalClusterWithVariables(place, self.spec.environ)
 
@@ -103,6 +109,15 @@ class Member(Cluster):
         """Connect this site through its proxy. Without a token, it dials again at once."""
         body = {"token": token or None, "proxy": self.proxy.url, **fields}
         return await self.put("/api/v1/uplink", body)
+
+    async def pending_promotion(self) -> str:
+        """Wait until a change of the hub needs this site's approval, and return its id."""
+
+        async def find() -> str | None:
+            items = (await self.read("promotions"))["items"]
+            return next((each["id"] for each in items if each["status"] == "pending"), None)
+
+        return await wait_for(find, "a pending promotion", 60, str)
 
 
 class Hybrid:

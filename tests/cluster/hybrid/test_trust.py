@@ -120,34 +120,56 @@ async def test_a_regulated_site_keeps_its_file_and_credential(hybrid, tmp_path):
         assert other.received == []
 
 
-async def test_the_quick_start_gives_the_hub_no_file_and_no_credential(hybrid, tmp_path):
+async def test_the_quick_start_gives_the_hub_only_what_the_site_approves(hybrid, tmp_path):
     guide = (Path(__file__).parents[3] / "docs/hybrid/README.md").read_text()
     add, connect = re.search(
         r"molecule (site add .*?) +#.*\nmolecule (.*) --context", guide
     ).groups()
-    hub = hybrid.hub
+    hub, spec = hybrid.hub, Spec(trusts_hub=False, site={"allow": ["design"]})
     async with contextlib.AsyncExitStack() as stack:
-        other = await stack.enter_async_context(server())
-        site = await stack.enter_async_context(Member(tmp_path / "plant", "plant-1", Spec()))
+        erp = await stack.enter_async_context(server())
+        site = await stack.enter_async_context(Member(tmp_path / "plant", "plant-1", spec))
         for path in ("sites/plant-1", "environments/dev/sites", "environments/side/sites"):
             stack.push_async_callback(hub.request, "DELETE", f"{API}/{path}")
         printed = re.search(r"site connect (\S+).*", await cli(hub, add))
         assert printed[0] == connect.replace("TOKEN", printed[1])
         assert "warning" not in await cli(site, f"{printed[0]} --proxy none")
         await site.put(f"{API}/credentials/dev/erp-token", {"value": "plant-secret"})
-        for name, code, texts in (
-            ("dev", "invalid_process", ("refuses the path", f"refuses {other.address}")),
-            ("side", "outbound_list_required", ("side has no allow list",)),
-        ):
-            await attach(hybrid, name, sites=["plant-1"])
-            files = repository(name, tmp_path / "private", other)
-            reasons = await explanations(hub, site, name, files, code)
-            assert all(text in reasons[2] for text in texts)
-            assert not (await run(site, name, "export")).is_success
-        assert other.received == []
+        await attach(hybrid, "dev", sites=["plant-1"])
+        intended = repository("dev", tmp_path / "exchange", erp)
+        await hub.deployed(intended, "dev")
+        promotion = await site.pending_promotion()
+        assert not (await run(site, "dev", "export")).is_success
+        path, relayed = f"{API}/promotions/{promotion}/approve", {"Molecule-Site": "plant-1"}
+        assert (await hub.request("POST", path, json={}, headers=relayed)).status_code == 403
+        await cli(site, f"promotion approve {promotion}")
+        await rollout(hybrid, "dev", "complete")
+
+        private = tmp_path / "private"
+        more = repository("dev", private, erp)
+        (warning,) = (await apply(hub, "dev", more, "apply/plan")).json()["warnings"]
+        assert warning.endswith(f"at the site must approve that it reaches the path {private}")
+        path = f"{API}/connections/dev/folder/check"
+        checked = await hub.request("POST", path, json={"files": more}, headers=relayed)
+        assert f"dev has no grant for the path {private}" in checked.text
+        await hub.deployed(more, "dev")
+        await site.pending_promotion()
+        await run(site, "dev", "export")
+        assert erp.received == [("Bearer plant-secret", '{"from":"exchange"}')]
+        await cli(site, f"environment outbound allow dev --file-root {private}")
+        await rollout(hybrid, "dev", "complete")
+
+        # With a list for one environment, the site refuses the others.
+        await cli(site, "site connect --environment dev")
+        await attach(hybrid, "side", sites=["plant-1"])
+        files = repository("side", private, erp)
+        reasons = await explanations(hub, site, "side", files, "outbound_list_required")
+        assert "side has no allow list" in reasons[2]
 
 
-async def test_a_site_with_default_settings_holds_a_new_destination(hybrid, tmp_path):
+async def test_a_site_that_trusts_its_hub_still_holds_a_credentials_new_destination(
+    hybrid, tmp_path
+):
     hub, east = hybrid.hub, hybrid.sites["east"]
     bindings = f"{API}/environments/held/credential-bindings"
     async with server() as erp, server() as other:

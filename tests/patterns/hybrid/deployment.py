@@ -71,6 +71,8 @@ class Deployment:
         await run(self.warehouse, set_password, postgresql_server.PASSWORD)
         await run(self.hub, "site attach prod --site warehouse --site store --site hub")
         await run(self.hub, "apply -f . --environment prod")
+        for site in (self.warehouse, self.store):
+            await run(site, f"promotion approve {await site.pending_promotion()}")
         await run(self.hub, "site rollout prod --wait")
 
     def query_sqlite(self, name: str, statement: str) -> list[Any]:
@@ -90,9 +92,9 @@ async def running(folder: Path) -> AsyncIterator[Deployment]:
             Member(
                 folder / "warehouse",
                 "warehouse",
-                Spec(nodes=3, witness=True, site=_WAREHOUSE_POLICY),
+                Spec(nodes=3, witness=True, site=_WAREHOUSE_POLICY, trusts_hub=False),
             ),
-            Member(folder / "store", "store", Spec()),
+            Member(folder / "store", "store", Spec(trusts_hub=False)),
         )
         for cluster in clusters:
             await stack.enter_async_context(cluster)

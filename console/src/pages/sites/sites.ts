@@ -21,7 +21,7 @@ export const TRUST_LEVELS = {
   restricted: {
     label: "Restricted",
     tone: "success",
-    text: "The hub's processes can use only the hosts and files on the allow lists.",
+    text: "The hub's processes can use only the hosts and files that the site has allowed.",
   },
   none: {
     label: "None",

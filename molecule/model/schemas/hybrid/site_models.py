@@ -60,7 +60,7 @@ class SiteSummaryShape(Shape):
         "is down, and `unknown` while the report is stale."
     )
     trust: report.Trust = Field(
-        description="How far the site trusts the hub's deployers: `full` without allow lists, "
+        description="How far the site trusts the hub's deployers: `full` without any check, "
         "`partial` if an environment is left open, and `none` if it refuses all deployments."
     )
     report_age_ms: int | None = Field(description="Null if the site has never reported.")
@@ -138,7 +138,7 @@ class UplinkShape(Shape):
     policy: report.SitePolicy
     trust: report.Trust
     open_environments: list[str] = Field(
-        description="The hub's environments without an allow list, or with all hosts or files."
+        description="The environments in which the hub may use all hosts or files."
     )
     blocked_changes: list[BlockedChangeShape]
 

@@ -162,7 +162,7 @@ class PromotionActions:
         await self._sync_checks.for_versions(content.environment, versions, settings)
 
     def _check_approval(self, actor: policy.Actor, change: ChangeSet) -> None:
-        if change.grants and not grant_store.may_grant(actor):
+        if change.grants and not grant_store.is_administrator(actor):
             raise Forbidden(
                 f"only an administrator can approve promotion {change.id}, because it would newly "
                 f"reach {grant_store.describe(change.grants)}",

@@ -30,7 +30,7 @@ class OutboundLists:
         view = await self._view(environment, allowed)
         if allowed is None and not view["environment_exists"] and not view["granted"]:
             raise NotFound(f"there is no environment {environment}")
-        if not grant_store.may_grant(current_caller()):
+        if not grant_store.is_administrator(current_caller()):
             return view
         shared = [
             f"{label} (with {second if first == environment else first})"

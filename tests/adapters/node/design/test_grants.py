@@ -3,6 +3,7 @@
 import json
 import sqlite3
 from contextlib import closing
+from dataclasses import replace
 from functools import partial
 
 import pytest
@@ -19,7 +20,6 @@ from molecule.node.design.connection_checks import ConnectionChecks
 from molecule.node.design.live_tasks import LiveTasks
 from molecule.node.design.worker_tasks import WorkerTasks
 from molecule.node.operation_handlers import find_handlers
-from molecule.node.tenants.grant_store import may_grant
 from tests.adapters.node.access.callers import user
 from tests.adapters.node.design.conftest import DesignApi
 from tests.adapters.node.one_node import WITHIN_S
@@ -210,11 +210,21 @@ async def test_a_sites_override_needs_a_grant_for_that_site(deploy):
         await deploy(at("west", "/srv/east"), DEPLOYER)
 
 
-def test_at_a_site_only_the_hubs_administrators_run_drafts_without_a_grant():
+async def test_a_hub_needs_no_grant_only_if_the_site_trusts_it_or_has_a_list(api):
     limits = ((Right(("process.*",), "dev"),),)
+    rollout = Actor(ActorKind.HUB, "anna", rights=DEPLOYER.rights)
+    actors = (
+        rollout,
+        replace(rollout, rights=ADMIN.rights, limits=limits),
+        replace(rollout, limits=limits),
+    )
+    grants = api.site.tenants.gate.grants
+    await api("PUT environments/listed/outbound", {"file_roots": ["/srv/listed"]})
 
-    assert may_grant(Actor(ActorKind.HUB, "anna", rights=ADMIN.rights, limits=limits))
-    assert not may_grant(Actor(ActorKind.HUB, "anna", rights=DEPLOYER.rights, limits=limits))
+    assert [grants.may_grant(each, "dev") for each in actors] == [False, False, False]
+    assert [grants.may_grant(each, "listed") for each in actors] == [True, True, False]
+    trusting = replace(grants, trusts_hub=True)
+    assert [trusting.may_grant(each, "dev") for each in actors] == [True, True, False]
 
 
 async def test_an_allow_list_replaces_the_grants(api, deploy):

@@ -9,7 +9,9 @@ from molecule.hybrid.deployment import site_policy
 from molecule.hybrid.residency import Residency
 from molecule.model.errors import Finding, InvalidInput, InvalidProcess
 from molecule.model.settings.hybrid_settings import SiteSettings
+from molecule.model.settings.security_settings import SecuritySettings
 
+REGULATED = {"profile": "regulated"}
 RESIDENCY = Residency(SiteSettings(environments=("shared-*",)))
 
 
@@ -28,22 +30,26 @@ def test_only_errors_in_the_files_of_the_hub_keep_their_message():
 
 
 @pytest.mark.parametrize(
-    ("lists", "is_regulated", "trust", "at_site", "at_hub"),
+    ("lists", "settings", "trust", "at_site", "at_hub"),
     [
-        ({}, False, "full", "note", "note"),
-        ({}, True, "none", "note", "ok"),
-        ({"payroll": b"{}"}, False, "none", "note", "ok"),
-        ({"shared-a": b'{"hosts": ["erp.test"]}'}, False, "restricted", "ok", "ok"),
-        ({"shared-a": b'{"hosts": ["*"]}'}, True, "partial", "note", "note"),
-        ({"shared-a": b'{"file_roots": ["/"]}'}, True, "partial", "note", "note"),
+        ({}, {}, "restricted", "ok", "ok"),
+        ({}, {"trust_hub": True}, "full", "note", "note"),
+        ({}, REGULATED, "none", "note", "ok"),
+        ({"payroll": b"{}"}, {}, "none", "note", "ok"),
+        ({"shared-a": b'{"hosts": ["erp.test"]}'}, {}, "restricted", "ok", "ok"),
+        ({"shared-a": b'{"hosts": ["*"]}'}, REGULATED, "partial", "note", "note"),
+        ({"shared-a": b'{"file_roots": ["/"]}'}, REGULATED, "partial", "note", "note"),
     ],
 )
-def test_trust_follows_the_lists_and_reaches_doctor(lists, is_regulated, trust, at_site, at_hub):
-    state = ClusterState()
+def test_trust_follows_the_lists_and_reaches_doctor(lists, settings, trust, at_site, at_hub):
+    state, security = ClusterState(), SecuritySettings(**settings)
     state.access.kinds["outbound"] = {
         name: AccessRecord(value, 1, 0, "", 0) for name, value in lists.items()
     }
-    assert site_policy.trust(state, RESIDENCY, is_regulated=is_regulated) == trust
-    view = {"trust": trust, "open_environments": site_policy.open_environments(state, RESIDENCY)}
+    assert site_policy.trust(state, RESIDENCY, security) == trust
+    view = {
+        "trust": trust,
+        "open_environments": site_policy.open_environments(state, RESIDENCY, security),
+    }
     findings = site_checks.trust_findings({"uplink": view, "items": [view]})
     assert [finding.level for finding in findings] == [at_site, at_hub]
