@@ -1,5 +1,7 @@
 """List the hosts, files and secrets that a connection's settings name."""
 
+import hashlib
+import json
 from collections.abc import Iterator
 from dataclasses import replace
 from functools import cache
@@ -107,7 +109,7 @@ def of_connection(connection: Connection) -> list[Destination]:
     config = connection.config
     found = [secret for name in connection.credentials if (secret := of_secret(name))]
     if (network := known_network(connection)) is None:
-        return [_as_destination(connection), *found]
+        return [_as_destination(connection), *found, *_program_settings(connection)]
     found += _resolve(network, config)
     if any(each.kind == "host" for each in found) and (store := network.store_of(config)):
         found.append(store)
@@ -160,6 +162,17 @@ def _as_destination(connection: Connection) -> Destination:
     if network and network.program:
         name += f":{connection.config.text(network.program[0])}"
     return Destination("connector", name)
+
+
+def _program_settings(connection: Connection) -> Iterator[Destination]:
+    """Yield a program's settings as a store, because any of them may name a file or database."""
+    network, config = connection.spec.network, connection.config
+    if network and network.program:
+        settings = {name: config.anything(name) for name in connection.spec.addresses}
+        chosen = {name: value for name, value in settings.items() if value is not None}
+        digest = hashlib.sha256(json.dumps(chosen, sort_keys=True, default=str).encode())
+        name = f"{_as_destination(connection).name} with the settings {digest.hexdigest()[:32]}"
+        yield Destination("store", name)
 
 
 def of_secret(reference: str) -> Destination | None:

@@ -150,6 +150,7 @@ SERVERS = [
     ("redis", {"url": "rediss://cache.test"}, {"url": "rediss://cache.test/1"}),
     ("amqp", {"url": "amqps://u@broker.test/"}, {"url": "amqps://u@broker.test/prod"}),
     ("ftp", {"host": "f.test", "user": "u", "root": "/dev"}, {"root": "/dev/../prod"}),
+    ("singer", {"program": "tap-csv", "config": {"path": "/dev"}}, {"config": {"path": "/prod"}}),
 ]
 
 
@@ -158,7 +159,11 @@ SERVERS = [
 async def test_a_grant_covers_one_store_of_a_server(api, connector, own, other, *, has_list):
     """These connections have no credential, so the server cannot tell the environments apart."""
     if has_list:
-        entries = {"hosts": ["*"], "secrets": ["machine:identity"]}
+        entries = {
+            "hosts": ["*"],
+            "secrets": ["machine:identity"],
+            "connectors": ["singer:tap-csv"],
+        }
         await api("PUT environments/dev/outbound", entries)
     await deploy(api, ADMIN, files_of(connector, own))
 
