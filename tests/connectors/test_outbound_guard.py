@@ -197,7 +197,9 @@ def test_sqlite_attaches_only_files_under_a_root(tmp_path):
 )
 def test_the_destinations_of_each_connector(type_, settings, expected):
     found = destinations.of_connection(connection(type_, **settings))
-    assert [f"{one.name}:{one.port}" if one.port else one.name for one in found] == expected.split()
+    assert [
+        f"{one.name}:{one.port}" if one.port else one.name for one in found if one.kind != "store"
+    ] == expected.split()
 
 
 def test_an_iceberg_catalog_is_a_destination_with_its_own_secret():
@@ -205,7 +207,12 @@ def test_an_iceberg_catalog_is_a_destination_with_its_own_secret():
     lake = connection("iceberg", url="s3://b", **addresses, credential="a", catalog_credential="b")
     bound = [(name, one.name) for name, one in destinations.of_credentials(lake)]
     assert bound == [("a", "s"), ("b", "c"), ("b", "t")]
-    assert [one.name for one in destinations.of_connection(lake)] == ["s", "c", "t"]
+    assert [one.name for one in destinations.of_connection(lake)] == [
+        "s",
+        "c",
+        "catalog=https://c endpoint=https://s url=s3://b/",
+        "t",
+    ]
     local = connection("iceberg", url="/lake", catalog="sqlite:////srv/c.db")
     assert [one.name for one in destinations.of_connection(local)] == ["/lake", "/srv/c.db"]
 

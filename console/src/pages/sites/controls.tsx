@@ -122,15 +122,8 @@ function CommandDialog({ issued, onClose }: { issued: Issued; onClose: () => voi
       </pre>
       {!hosts.trim() && (
         <p>
-          {issued.environment ? (
-            "Enter the allowed hosts."
-          ) : (
-            <>
-              For a new site, add <code>--environment NAME</code> for each environment that it will
-              run.
-            </>
-          )}{" "}
-          Otherwise this hub's deployers can read the site's files and send its data anywhere.
+          Without an allow list, each new host or file waits for an administrator's approval at the
+          site.
         </p>
       )}
       <Notice tone="warning">

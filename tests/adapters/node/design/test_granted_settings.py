@@ -18,7 +18,9 @@ from molecule.component.spec import FieldKind
 from molecule.definition import package
 from molecule.definition.resources import stored_connections
 from molecule.model.errors import ApprovalRequired, InvalidInput, StepError
+from molecule.model.settings.outbound_list import RECORD_KIND, OutboundList
 from molecule.node.access.promotion_records import settings_digest
+from molecule.node.access.record_store import RecordKind
 from molecule.node.tenants.single_process_deployment import SettingsChange
 from molecule.worker.security import outbound_check
 from molecule.worker.security.credential_store import Credentials
@@ -39,7 +41,7 @@ NOT_PLACES = {
 """The settings that differ between environments, but name nothing that a node reaches."""
 COMPANIONS = {
     ("iceberg", name): {"url": "s3://lake/raw", "catalog": "https://catalog.test"}
-    for name in ("endpoint", "region")
+    for name in ("endpoint", "region", "warehouse")
 }
 """The settings without which another one has no effect."""
 
@@ -95,7 +97,9 @@ async def is_refused(guard, connection, changed):
     try:
         await outbound_check.require(guard, replace(connection, config=Config(values | changed)))
     except StepError as error:
-        return any(each.lower() in error.message.lower() for each in ("MARKER", HOST, str(PORT)))
+        # A program's settings appear only as a digest.
+        signs = ("marker", HOST, str(PORT), "with the settings")
+        return any(each in error.message.lower() for each in signs)
     return False
 
 
@@ -149,7 +153,11 @@ SERVERS = [
     ("object", {"url": "s3://dev", **MINIO}, {"endpoint": "https://minio.test/prod"}),
     ("redis", {"url": "rediss://cache.test"}, {"url": "rediss://cache.test/1"}),
     ("amqp", {"url": "amqps://u@broker.test/"}, {"url": "amqps://u@broker.test/prod"}),
-    ("ftp", {"host": "f.test", "user": "u", "root": "/dev"}, {"root": "/dev/../prod"}),
+    (
+        "ftp",
+        {"host": "f.test", "user": "u", "password": "shared", "root": "/dev"},
+        {"root": "/dev/../prod"},
+    ),
     ("singer", {"program": "tap-csv", "config": {"path": "/dev"}}, {"config": {"path": "/prod"}}),
 ]
 
@@ -157,14 +165,15 @@ SERVERS = [
 @pytest.mark.parametrize("has_list", [False, True])
 @pytest.mark.parametrize(("connector", "own", "other"), SERVERS)
 async def test_a_grant_covers_one_store_of_a_server(api, connector, own, other, *, has_list):
-    """These connections have no credential, so the server cannot tell the environments apart."""
+    """Without a credential of its own, the server cannot tell which environment connects."""
     if has_list:
         entries = {
             "hosts": ["*"],
             "secrets": ["machine:identity"],
             "connectors": ["singer:tap-csv"],
         }
-        await api("PUT environments/dev/outbound", entries)
+        listed = RecordKind(RECORD_KIND, OutboundList).put("dev", OutboundList.parse(entries))
+        await api.site.tenants.gate.grants.records.commit(ADMIN, [listed], within_s=WITHIN_S)
     await deploy(api, ADMIN, files_of(connector, own))
 
     with pytest.raises(ApprovalRequired, match=r"would newly reach the store [^,]+$"):
@@ -177,5 +186,5 @@ async def test_a_grant_of_a_prefix_covers_the_prefixes_in_it(api):
 
     await deploy(api, user("deployer", "dev"), inner)
 
-    granted = (await api("GET environments/dev/outbound"))["granted"]
+    granted = [grant.label for grant in (await api.site.tenants.gate.grants.current("dev")).all]
     assert "store endpoint=https://minio.test url=s3://lake/dev/" in granted
