@@ -151,7 +151,7 @@ async def test_the_quick_start_gives_the_hub_only_what_the_site_approves(hybrid,
         assert warning.endswith(f"at the site must approve that it reaches the path {private}")
         path = f"{API}/connections/dev/folder/check"
         checked = await hub.request("POST", path, json={"files": more}, headers=relayed)
-        assert f"dev has no grant for the path {private}" in checked.text
+        assert checked.json()["failed_stage"] == "allow_list"
         await hub.deployed(more, "dev")
         await site.pending_promotion()
         await run(site, "dev", "export")
