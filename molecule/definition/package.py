@@ -70,6 +70,7 @@ from molecule.definition.syntax import ignored_files
 from molecule.definition.syntax.findings import Findings, Refusal, did_you_mean
 from molecule.definition.syntax.safe_yaml import YamlNode, as_node
 from molecule.expression.custom_function import Function
+from molecule.expression.engine import NO_GUARDS, Guards
 from molecule.expression.script_function import JAVASCRIPT
 from molecule.expression.table_function import TableFunction
 from molecule.formats import records_function
@@ -230,6 +231,7 @@ def open_package(
         limits,
         is_built=True,
         is_stored=True,
+        guards=process_packages.guards(package),
     )
     builder.load_shared_files()
     definition = builder.process(content["file"])
@@ -280,6 +282,7 @@ class _Builder:
     deployed: Deployed | None = None
     is_stored: bool = False
     """True if the files are those of stored versions, so that admission errors are ignored."""
+    guards: Guards = NO_GUARDS
     process_files: list[str] = field(init=False)
     """The processes to parse. Deployed ones are parsed only as part of a caller."""
     findings: list[Finding] = field(default_factory=list)
@@ -520,7 +523,7 @@ class _Builder:
             records_function.function(self.limits, self.files, schemas),
             *self.functions.values(),
         )
-        engine = self.registry.expressions.with_functions(functions)
+        engine = self.registry.expressions.with_functions(functions, self.guards)
         parsed = parse_process(
             self.files[file],
             file,

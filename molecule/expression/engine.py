@@ -5,9 +5,11 @@ argument count, is rejected at compile time.
 """
 
 import difflib
+import re
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
-from typing import Final
+from functools import lru_cache
+from typing import Final, NamedTuple
 
 from molecule.expression import source_tree
 from molecule.expression.custom_function import REPLACEABLE_FUNCTIONS, Function
@@ -27,6 +29,19 @@ BUILT_IN: Final[Mapping[str, Function]] = {
 }
 STANDARD_FUNCTIONS: Final = tuple(name for name, one in BUILT_IN.items() if not one.arguments_min)
 """The names of JSONata's own functions."""
+_MARKUP: Final = re.compile(r"""</?[A-Za-z][\w:.-]*[ />]|&#?\w+;|(?<=\\)\\["n]""")
+
+
+class Guards(NamedTuple):
+    """The inputs that a stored version refuses, because its release gave them another meaning."""
+
+    markup: bool = False
+    """Whether a template refuses every value that looks escaped or has a tag."""
+    formulas: bool = False
+    """Whether CSV in a body or a string is unreadable if it has a field such as `="00123"`."""
+
+
+NO_GUARDS: Final = Guards()
 
 
 @dataclass(slots=True)
@@ -40,6 +55,9 @@ class Engine:
     library: Library
     called: set[str] = field(default_factory=set)
     read: set[str] = field(default_factory=set)
+    markup: set[str] = field(default_factory=set)
+    """The starts of tags, and the escapes, that the expressions and their functions write."""
+    guards: Guards = NO_GUARDS
 
     @property
     def functions(self) -> Mapping[str, Function]:
@@ -52,9 +70,10 @@ class Engine:
             return False  # A repository may have functions of its own with these names.
         return name == "eval" or name in self.functions or name in BOUND
 
-    def with_functions(self, functions: Iterable[Function]) -> Engine:
+    def with_functions(self, functions: Iterable[Function], guards: Guards = NO_GUARDS) -> Engine:
         """Return a new engine with these additional functions and no recorded usage."""
-        return Engine(self.library.extended({function.name: function for function in functions}))
+        library = self.library.extended({function.name: function for function in functions})
+        return Engine(library, guards=guards)
 
     def compile(self, source: str, *, has_valid_parts: bool = False) -> Program:
         """Check `source`, and return its program. Raises `ExpressionError`.
@@ -80,6 +99,7 @@ class Engine:
         program = Program(source, tree, generator)
         self.called.update(program.used)
         self.read.update(program.names)
+        self.markup.update(*map(_markup_in, sources_of(program)))
         return program
 
     def _unknown_name_error(self, term: Term) -> ExpressionError:
@@ -100,6 +120,17 @@ class Engine:
             position=term.position,
             hint=f"did you mean ${near[0]}?" if near else available,
         )
+
+
+def sources_of(program: Program) -> list[str]:
+    """Return the source of an expression, and of each custom function that it uses."""
+    functions = (one for one in program.used.values() if one.file)
+    return [program.source, *(one.source or one.script for one in functions)]
+
+
+@lru_cache(maxsize=256)
+def _markup_in(source: str) -> tuple[str, ...]:
+    return tuple(_MARKUP.findall(source))
 
 
 def _check_call(call: Term, function: Function) -> None:

@@ -1,7 +1,8 @@
 """Encode the values of a template for the place where they are written, so that text stays text.
 
 A step declares the place of a field with `within`. The author's literal text is never changed, and
-neither is a value in `${$raw(...)}`.
+neither is a value in `${$raw(...)}`. A value that may be markup fails, because escaping it could be
+wrong and inserting it could be unsafe.
 """
 
 import html
@@ -13,6 +14,7 @@ from urllib.parse import quote, unquote
 
 import orjson
 
+from molecule.expression.engine import sources_of
 from molecule.expression.expression import Expression, data_error
 from molecule.expression.names import Names
 from molecule.expression.source_tree import Form
@@ -38,7 +40,18 @@ _OPEN_MARKUP: Final = re.compile(
 _OPEN_CODE: Final = re.compile(
     r"<(script|style)\b[^>]*>(?:(?!</\1).)*\Z", re.DOTALL | re.IGNORECASE
 )
-_AUTHORED_MARKUP: Final = re.compile(r"</?[A-Za-z][\w:.-]*[ />]|&#?\w+;")
+_ENTITY: Final = re.compile(r"(&(?:#[0-9]+|#[xX][0-9a-fA-F]+|[A-Za-z]\w+);)")
+_BACKSLASH: Final = re.compile(r'(\\(?:["\\/bfnrt]|u[0-9a-fA-F]{4}))')
+_HAND_ESCAPES: Final = {
+    _ENTITY: re.compile(r"""["']&(amp|lt);["']"""),
+    _BACKSLASH: re.compile(r'\\\\"'),
+}
+"""For each kind of escape, the literal that shows that an expression writes such escapes."""
+_WHOLE_TAG: Final = re.compile(
+    r"</?[A-Za-z_][\w:.-]*+(?:\s[^<>]*+)?/?>|<!--|<!\[CDATA\[|<!DOCTYPE|<\?xml", re.IGNORECASE
+)
+_TAGS_OF_ONE_ELEMENT: Final = 2
+_DECLARATION: Final = re.compile(r"\A\ufeff?\s*<\?xml\s[^>]*\?>")
 _JSON_START: Final = re.compile(r'\s*(\[\s*)*\{[\s\0,]*"')
 
 
@@ -51,6 +64,10 @@ class Place:
     def encode(self, value: str, before: str, after: str) -> str:  # noqa: ARG002
         """Encode a value between these literal texts. Raises `ValueError` if it cannot be."""
         return value
+
+    def escapes(self, before: str) -> re.Pattern[str] | None:  # noqa: ARG002
+        """Return the pattern of the escapes that are valid after this literal text, if any."""
+        return None
 
     def check_blank(self, before: str, after: str) -> None:
         """Raise `ValueError` if a blank value is not allowed between these rendered texts."""
@@ -83,6 +100,15 @@ class _Path(Place):
 class _Markup(Place):
     is_html: bool
 
+    def is_content(self, before: str) -> bool:
+        """Return whether an element can start after this literal text."""
+        return not _markup_context(before, is_html=self.is_html)
+
+    @override
+    def escapes(self, before: str) -> re.Pattern[str] | None:
+        is_read = _markup_context(before, is_html=self.is_html) in ("", "attribute", "tag")
+        return _ENTITY if is_read else None
+
     @override
     def encode(self, value: str, before: str, after: str) -> str:
         if not self.is_html and (invalid := INVALID_XML_CHARACTER.search(value)):
@@ -107,7 +133,15 @@ class _Markup(Place):
         return _with_references(text, "\r")
 
 
-class _Json(Place):
+class _Quoting(Place):
+    """A place whose quoted strings have backslash escapes."""
+
+    @override
+    def escapes(self, before: str) -> re.Pattern[str] | None:
+        return _BACKSLASH if _is_in_quotes(before) else None
+
+
+class _Json(_Quoting):
     @override
     def encode(self, value: str, before: str, after: str) -> str:
         if _is_in_quotes(before):
@@ -121,7 +155,7 @@ class _Json(Place):
         return value
 
 
-class _Header(Place):
+class _Header(_Quoting):
     @override
     def encode(self, value: str, before: str, after: str) -> str:
         if _is_in_quotes(before):
@@ -135,7 +169,7 @@ class _Header(Place):
         return value
 
 
-class _Addresses(Place):
+class _Addresses(_Quoting):
     @override
     def encode(self, value: str, before: str, after: str) -> str:
         if _is_in_quotes(before):
@@ -147,7 +181,7 @@ class _Addresses(Place):
         if start.count("(") > start.count(")"):
             return _with_backslashes(value, '()"')
         if "<" in end and "<" not in start:
-            is_plain = not re.search(r'[][()<>@,;:\\"]', value)
+            is_plain = _QUOTED.fullmatch(value) or not re.search(r'[][()<>@,;:\\"]', value)
             return value if is_plain else f'"{_with_backslashes(value, '"')}"'
         if re.search(r'[()<>,;:\\"\s]', value.strip()):
             raise ValueError("is not a valid part of one email address")
@@ -181,12 +215,12 @@ class _PlacedText(StringTemplate):
             if isinstance(part, str):
                 pieces.append(part)
                 continue
-            value, is_escaped = self._text_of(part, document, names)
+            value, is_escaped = self._text_of(part, context[0], document, names)
             if not is_escaped:
                 if not value.strip():
                     blanks.append((len(pieces), part))
                 try:
-                    value = self.place.encode(value, *context)
+                    value = self._encode(part, value, *context)
                 except ValueError as problem:
                     raise self._error(part, problem) from None
             pieces.append(escape(value))
@@ -197,7 +231,9 @@ class _PlacedText(StringTemplate):
                 raise self._error(blank, problem) from None
         return "".join(pieces)
 
-    def _text_of(self, part: Expression, document: Document, names: Names) -> tuple[str, bool]:
+    def _text_of(
+        self, part: Expression, before: str, document: Document, names: Names
+    ) -> tuple[str, bool]:
         """Return a value as a string, and whether it is inserted as it is."""
         is_raw = isinstance(part, RawExpression)
         if is_raw or not isinstance(self.place, _Markup):
@@ -211,13 +247,31 @@ class _PlacedText(StringTemplate):
         is_call = root.form is Form.CALL and root.text == "$escape_html"
         if (is_call or declared == ESCAPED_TEXT) and not re.search("[<>\"']", text):
             return text, True
-        if any(markup in text for markup in _authored_markup(part.source)):
-            raise self._error(
-                part,
-                f"builds markup, which would be escaped; write ${{$raw({part.source.strip()})}}, "
-                "and pass the text in it through $escape_html",
-            )
+        if declared == ESCAPED_TEXT and self.place.is_content(before):
+            return _DECLARATION.sub("", text) if before else text, True
         return text, False
+
+    def _encode(self, part: Expression, text: str, before: str, after: str) -> str:
+        place = self.place
+        if not ("<" in text or "&" in text or "\\" in text) or not (form := place.escapes(before)):
+            return place.encode(text, before, after)
+        is_content = isinstance(place, _Markup) and place.is_content(before)
+        tags: list[str] = _WHOLE_TAG.findall(text) if is_content else []
+        escapes: list[str] = form.findall(text)
+        is_by_hand = escapes and any(map(_HAND_ESCAPES[form].search, sources_of(part.program)))
+        doubted = [] if is_by_hand else escapes
+        if (tags or doubted) and _may_be_markup(part, text, tags, doubted):
+            source = part.source.strip()
+            as_text = f"${{$escape_html({source})}}"
+            if form is _BACKSLASH:
+                as_text = f"${{$raw($serialize({source}))}} without the quotes around it"
+            raise ValueError(
+                f"has tags or escapes; to insert them as they are, write ${{$raw({source})}}, and "
+                f"to keep them as text, write {as_text}"
+            )
+        pieces = form.split(text) if is_by_hand else [text]
+        pieces[::2] = (place.encode(one, before, after) for one in pieces[::2])
+        return "".join(pieces)
 
     def _error(self, part: Expression, problem: object) -> Exception:
         return data_error(f"{self.field}: ${{{part.source}}} {problem}", field=self.field)
@@ -238,6 +292,11 @@ def as_content(template: Template, media_type: str = "") -> Template:
     if not isinstance(template.shape, StringTemplate) or len(template.shape.parts) == 1:
         return template
     return within(template, _content_place("".join(_literals(template.shape)), media_type))
+
+
+def is_markup_type(media_type: str) -> bool:
+    """Return whether a media type is one of XML or HTML."""
+    return isinstance(_content_place("", media_type), _Markup)
 
 
 @lru_cache(maxsize=256)
@@ -290,9 +349,17 @@ def _markup_context(before: str, *, is_html: bool) -> str:
     return "" if is_html and context in ("cdata", "comment") else context
 
 
-@lru_cache(maxsize=1024)
-def _authored_markup(source: str) -> tuple[str, ...]:
-    return tuple(_AUTHORED_MARKUP.findall(source))
+def _may_be_markup(part: Expression, text: str, tags: list[str], escapes: list[str]) -> bool:
+    """Return whether there is evidence that a value's tags and escapes are meant as such."""
+    whole = text.strip("\ufeff \t\r\n")
+    if len(tags) > _TAGS_OF_ONE_ELEMENT and whole.startswith(tags[0]) and whole.endswith(tags[-1]):
+        return True
+    if tags and (part.source.strip() == "$" or _DECLARATION.match(text)):
+        return True
+    if part.engine is None:
+        return False
+    signs = " ".join((*tags, *escapes))
+    return part.engine.guards.markup or any(one in signs for one in part.engine.markup)
 
 
 @lru_cache(maxsize=1024)

@@ -8,17 +8,20 @@ The first three marks are not part of the version's ID:
 
 * `"defaults":"0.5.0"` selects that release's stricter defaults for language version 1.
 * `"cascades":true` lets `sql.replace` cascade, as it did before 0.7.0.
-* `"keys":"0.8.0"` says that the version may have stored keys, which `key_conditions` examines.
+* `"keys":"0.8.0"` says that the version may have stored keys, which `key_conditions` examines, or
+  templates that were written for a release that escaped nothing.
 * `"defaults":"language"` and `"reissued":true` only give the same files a second ID.
 """
 
 import functools
 import hashlib
+import re
 from collections.abc import Collection, Iterator, Mapping
 from typing import Any, Final
 
 import orjson
 
+from molecule.expression.engine import Guards
 from molecule.migrations import key_conditions, process_files, text_formulas
 from molecule.migrations.process_files import Hold
 
@@ -35,6 +38,7 @@ _CASCADING: Final = b',"cascades":true}'
 _FORMER_KEYS: Final = b',"keys":"0.8.0"}'
 """It follows the mark for cascades."""
 _MIGRATED: Final = b'{"migration":'
+_MAY_ESCAPE: Final = re.compile(rb"\b(body|content|headers|html|media_type|mail\.send)\b")
 _CASCADES_NOTE: Final = (
     "`sql.replace` now fails rather than cascade to a table that no later step fills; if another "
     "writer refills such a table, add `table_rules: cascade`"
@@ -70,6 +74,7 @@ def with_marks(
     if has_former_keys and (
         key_conditions.may_have_any(package)
         or text_formulas.may_matter(package.decode(errors="replace"))
+        or (b"${" in package and _MAY_ESCAPE.search(package))
     ):
         package = package[:-1] + _FORMER_KEYS
     return package
@@ -95,6 +100,11 @@ def marks_of(package: bytes) -> tuple[bool, bool]:
 def has_former_keys(package: bytes) -> bool:
     """Return whether a package has the mark of a version that may have stored keys."""
     return as_stored(package).endswith(_FORMER_KEYS)
+
+
+def guards(package: bytes) -> Guards:
+    """Return the inputs that a version must refuse, because their meaning has changed."""
+    return Guards(markup=has_former_keys(package))
 
 
 def as_stored(package: bytes) -> bytes:

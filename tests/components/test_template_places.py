@@ -3,6 +3,7 @@
 import csv
 import io
 import json
+from html import escape
 from html.parser import HTMLParser
 
 import pytest
@@ -138,6 +139,8 @@ def test_html_keeps_text(text):
         ("text/xml", "<${t}/>", "a b='c'", "inside a tag"),
         ("text/xml", "<a>${t}</a>", "\x01", "XML does not allow"),
         ("text/html", "<ul>${'<li>' & t}</ul>", "a", "write ${$raw('<li>' & t)}"),
+        ("text/html", "<table>${t}</table>", "<tr><td>1</td></tr>\n", "write ${$raw(t)}, and"),
+        ("text/xml", "<Body>${t}</Body>", '<?xml version="1.0"?><a/>', "write ${$escape_html(t)}"),
     ],
 )
 def test_text_that_cannot_be_escaped_fails_its_record(media_type, body, text, problem):
@@ -177,6 +180,31 @@ def test_a_published_message_is_escaped():
 )
 def test_markup_is_inserted_explicitly(template, expected):
     assert html_of(template, t="<b>") == expected
+
+
+BY_HAND = """$replace($replace(t, "&", "&amp;"), "<", "&lt;")"""
+
+
+@pytest.mark.parametrize("text", TEXTS)
+def test_text_that_an_expression_has_escaped_is_escaped_once(text):
+    body = f'<a b="${{{BY_HAND}}}">${{{BY_HAND}}}</a>'
+    step = {**POST, "headers": {"Content-Type": "text/xml"}, "body": body}
+    root = etree.fromstring(sent(step, t=text)["content"])
+    assert [root.get("b"), root.text or ""] == [text] * 2
+
+    body = r"""{"a": "${$replace($replace(t, "\\", "\\\\"), '"', '\\"')}"}"""
+    assert json.loads(sent({**POST, "body": body}, t=text)["content"]) == {"a": text}
+
+
+def test_a_name_that_an_expression_has_quoted_is_quoted_once():
+    step = {**MAIL, "to": """${'"' & name & '"'} <a@example.com>"""}
+    (address,) = mime.parse(sent(step, name="Byron, Ada")["content"])["to"]
+    assert address["name"] == "Byron, Ada"
+
+
+@pytest.mark.parametrize("text", ["<b>Ada</b>", "<script>f()</script>", "502: <p><b>x</b></p>"])
+def test_a_tag_in_a_users_text_stays_text(text):
+    assert html_of("<p><b>${t}</b></p>", t=text) == f"<p><b>{escape(text)}</b></p>"
 
 
 @pytest.mark.parametrize("source", ["a ? $raw(a) : b", "$raw(a) & $raw(b)"])

@@ -58,7 +58,7 @@ CALCULATED: Final = "calculated"
 FIXED_SCALE: Final = "dec("
 """Starts the type of a number that is written with all its places. No source uses this synonym."""
 ESCAPED_TEXT: Final = "char varying"
-"""The type of text that is already escaped for HTML or XML. No source uses this synonym."""
+"""The type of HTML or XML whose text is already escaped. No source uses this synonym."""
 _SCALARS: Final = "[]"
 NOT_NULL: Final = frozenset({"json not null", "jsonb not null"})
 """The types whose null is the JSON value `null`, and not SQL's NULL."""

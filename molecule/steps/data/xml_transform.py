@@ -19,8 +19,9 @@ from molecule.formats.xml.documents import InvalidXml, decode_xml
 from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.settings.optional_extras import install_hint
+from molecule.model.types.field_types import ESCAPED_TEXT, own_types
 from molecule.steps.data import xslt_pool
-from molecule.steps.data.content import FROM, emit_result, input_bytes, input_value
+from molecule.steps.data.content import FROM, input_bytes, input_value
 from molecule.steps.data.stored_content import loads_stored
 from molecule.steps.transform.script_sandbox import is_on_loop
 
@@ -29,6 +30,8 @@ _TIME_MS_MAX: Final = 600_000
 _NOT_XML: Final = re.compile("[\0\ud800-\udfff]")
 """Saxon would take a NUL for the end of a string."""
 _HTML: Final = re.compile(r"\s*<(?:!DOCTYPE\s+)?html\b", re.IGNORECASE)
+_UNESCAPED: Final = re.compile(r"""method\s*=\s*["'](?!(xml|x?html)["'])|disable-output-esc""")
+"""Matches a stylesheet that can output its input's text without escaping it."""
 _EXTERNAL_DTD: Final = re.compile(
     r"""\A((?:\s|<!--.*?-->|<\?.*?\?>)*+<!DOCTYPE\s+\S+)\s+(?:SYSTEM|PUBLIC)"""
     r"""(?:\s+(?:"[^"]*"|'[^']*'))+""",
@@ -86,6 +89,7 @@ class XmlTransform(CoreCapabilities, standard=True):
 
     def __init__(self, config: Config) -> None:
         self._xslt: str = config.anything("xslt").text
+        self._escapes_text = not _UNESCAPED.search(self._xslt)
         self._parameters = config.expressions("parameters")
         self._from = config.texts("from")
         self._time_ms = config.duration_ms("time_max")
@@ -117,7 +121,9 @@ class XmlTransform(CoreCapabilities, standard=True):
         result = xslt_pool.transform(self._xslt, xml, parameters, time_ms=self._time_ms)
         media_type = "application/xml" if is_markup(result) else "text/plain; charset=utf-8"
         media_type = "text/html" if _HTML.match(result) else media_type
-        return Emit(None, replace(emit_result(document, result).document, media_type=media_type))
+        # The type lets a later template insert the result as it is.
+        types = own_types(result, ESCAPED_TEXT if self._escapes_text else "")
+        return Emit(None, replace(document, value=result, media_type=media_type, types=types))
 
 
 def _atomic(value: Any, field: str) -> tuple[str, str]:

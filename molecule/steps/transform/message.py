@@ -9,10 +9,10 @@ from molecule.component.data_flow import DataFlow, Extent, Records
 from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
-from molecule.expression.places import as_content
+from molecule.expression.places import as_content, is_markup_type
 from molecule.expression.template import typed_content
 from molecule.model.document import Document
-from molecule.model.types.field_types import own_types
+from molecule.model.types.field_types import ESCAPED_TEXT, own_types
 
 
 @step(
@@ -54,11 +54,14 @@ class Message(CoreCapabilities, standard=True):
     def __init__(self, config: Config) -> None:
         self._media_type = config.optional_text("media_type")
         self._value = as_content(config.template("value"), self._media_type or "text/plain")
+        self._is_markup = is_markup_type(self._media_type or "text/plain")
 
     def process(self, document: Document, context: StepContext) -> Emit:
         """Emit the document with its new value."""
         value, declared = typed_content(self._value, document, context.names)
         default_type = "text/plain" if isinstance(value, str) else "application/json"
         media_type = self._media_type or default_type
+        if self._is_markup and type(value) is str and not declared:
+            declared = ESCAPED_TEXT  # A later template inserts it as it is.
         types = own_types(value, declared)
         return Emit(None, replace(document, value=value, media_type=media_type, types=types))

@@ -42,6 +42,22 @@ def test_a_stylesheet_runs_as_its_own_version(version, expected):
     assert transform(sheet(value_of("//b"), version=version)) == expected
 
 
+@pytest.mark.parametrize(
+    ("top", "body", "expected"),
+    [
+        ("", f"<n>{value_of('a')}</n>", "<Body><n>&lt;i/&gt;</n></Body>"),
+        (TEXT, value_of("a"), "<Body>&lt;i/></Body>"),
+    ],
+)
+def test_a_template_inserts_the_output_only_if_it_is_markup(top, body, expected):
+    xslt = {"type": "xml.transform", "xslt": sheet(body, top)}
+    envelope = {"type": "message", "media_type": "text/xml", "value": "<Body>${[$][0]}</Body>"}
+    document = a_document("<a>&lt;i/></a>")
+    for step in (xslt, envelope):
+        document = a_step(json.dumps(step)).component.process(document, a_context()).document
+    assert document.value == expected
+
+
 def test_parameters_keep_their_types_and_do_not_reach_the_next_document():
     top = "".join(f'<xsl:param name="{name}" select="count(//b)"/>' for name in "snbe")
     xslt = sheet(value_of("$s, $n + 0.2, not($b), $e"), TEXT + top)
