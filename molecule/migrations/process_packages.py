@@ -22,7 +22,7 @@ from typing import Any, Final
 import orjson
 
 from molecule.expression.engine import Guards
-from molecule.migrations import key_conditions, process_files, text_formulas
+from molecule.migrations import key_conditions, number_conversions, process_files, text_formulas
 from molecule.migrations.process_files import Hold
 
 _RULES_OF_0_5: Final = 9
@@ -128,7 +128,10 @@ def may_be_old(package: bytes) -> bool:
     try:
         files = orjson.loads(package)["files"].items()
         is_marked = package.endswith((_CASCADING, _FORMER_KEYS))
-        return is_marked or any(process_files.may_be_old(*one) for one in files)
+        return is_marked or any(
+            process_files.may_be_old(path, text) or number_conversions.may_have_any(text)
+            for path, text in files
+        )
     except orjson.JSONDecodeError, KeyError, AttributeError, TypeError:
         return False  # The package's decoder reports the damage.
 
@@ -170,6 +173,7 @@ def _migrate(package: bytes) -> bytes:
         for path, one in files.items()
         for description, connection in one.holds
     ]
+    holds += [(one, "") for one in number_conversions.find(content["files"])]
     notes += [f"{path}: {change}" for path, one in files.items() for change in one.changes]
     keys = list(_unkept_keys(content["files"])) if has_former_keys(package) else []
     if not notes and not holds and not keys:

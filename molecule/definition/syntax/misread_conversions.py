@@ -21,22 +21,26 @@ def refuse(source: str, position: tuple[int, int], where: str, findings: Finding
         is_call = (term.form, term.text) == (Form.CALL, "$toMillis")
         if is_call and (problem := check_to_millis(source_tree.literals_of(term))):
             findings.refuse(position, where, f"$toMillis: {problem}")
-        if (value := _replaced(term, f"/,{_GROUP}", "$1")) is not None:
-            grouping, decimal = ",", "."
-        elif (digits := _replaced(term, ",", ".")) and (
-            value := _replaced(digits, rf"/\.{_GROUP}", "$1")
-        ):
-            grouping, decimal = ".", ","
-        else:
-            continue
-        options = f'{{"decimal": "{decimal}", "grouping": "{grouping}", "strict": true}}'
-        findings.refuse(
-            position,
-            where,
-            f"{source[term.position : term.end]} only replaces separators, so it reads "
-            f"0{grouping}125 as 125",
-            f'write $parse_decimal({source[value.position : value.end]}, "#,##0.#", {options})',
-        )
+        if misread := misread_number(source, term):
+            findings.refuse(position, where, *misread)
+
+
+def misread_number(source: str, term: Term) -> tuple[str, str] | None:
+    """Return the problem and its fix if a term of `source` only replaces a number's separators."""
+    if (value := _replaced(term, f"/,{_GROUP}", "$1")) is not None:
+        grouping, decimal = ",", "."
+    elif (digits := _replaced(term, ",", ".")) and (
+        value := _replaced(digits, rf"/\.{_GROUP}", "$1")
+    ):
+        grouping, decimal = ".", ","
+    else:
+        return None
+    options = f'{{"decimal": "{decimal}", "grouping": "{grouping}", "strict": true}}'
+    return (
+        f"{source[term.position : term.end]} only replaces separators, so it reads "
+        f"0{grouping}125 as 125",
+        f'write $parse_decimal({source[value.position : value.end]}, "#,##0.#", {options})',
+    )
 
 
 def _replaced(term: Term, pattern: str, replacement: str) -> Term | None:

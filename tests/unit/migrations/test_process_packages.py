@@ -266,6 +266,28 @@ def test_only_the_steps_that_can_reach_a_key_hold_its_version(steps, is_held):
     assert ("`key` in step new" in hold) == is_held
 
 
+GERMAN = r'$number($replace($replace(price, /\.(\d{3})\b/, "$1"), ",", "."))'
+
+
+@pytest.mark.parametrize(
+    ("step", "function", "is_held"),
+    [
+        ({"type": "map", "to": {"n": GERMAN}}, "$x", True),
+        ({"type": "message", "value": f"(${{{GERMAN}}})"}, "$x", True),
+        ({"type": "map", "to": {"n": "$f(n)"}}, r'$replace($x, /,(\d{3})\b/, "$1")', True),
+        ({"type": "map", "to": {"n": "$f(n)"}}, r'$replace($x, /-(\d{3})\b/, "$1")', False),
+    ],
+)
+def test_a_stored_version_is_held_if_its_conversion_misreads_numbers(step, function, is_held):
+    content = orjson.loads(stored(orjson.dumps({"id": "m", **step}).decode(), 2))
+    content["files"]["functions/f.jsonata"] = f"function($x) {{ {function} }}"
+    built = orjson.dumps(content, option=orjson.OPT_SORT_KEYS)
+    hold = opened(built).hold
+    assert ("write $parse_decimal(" in hold, bool(hold)) == (is_held, is_held)
+    assert package.may_be_held(process_packages.migrate(built)) == is_held
+    assert bool(version_description.refusals(built, REGISTRY, Limits())) == is_held
+
+
 def test_a_version_with_a_removed_value_opens_and_is_held():
     content = stored(UPSERT.replace("}", ", on_error: continue}"))
     assert not opened(content).hold
