@@ -231,7 +231,7 @@ def open_package(
         limits,
         is_built=True,
         is_stored=True,
-        guards=process_packages.guards(package),
+        guards=process_packages.guards(package, content),
     )
     builder.load_shared_files()
     definition = builder.process(content["file"])
@@ -520,7 +520,9 @@ class _Builder:
         # A repository's own function named `table` comes later, so it keeps its meaning.
         functions = (
             lookups.function,
-            records_function.function(self.limits, self.files, schemas),
+            records_function.function(
+                self.limits, self.files, schemas, refuses_formulas=self.guards.formulas
+            ),
             *self.functions.values(),
         )
         engine = self.registry.expressions.with_functions(functions, self.guards)

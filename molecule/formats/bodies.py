@@ -29,7 +29,8 @@ def _options(
 ) -> tuple[bytes, ReadOptions]:
     """Return a body as bytes, and the options for reading it. Raises `UnreadableInput`."""
     try:
-        layout = read_layout(format_, None, schema)
+        refuses_formulas = schema is not None and schema.refuses_formulas
+        layout = read_layout(format_, None, schema, refuses_formulas=refuses_formulas)
         if isinstance(content, bytes) and charset.lower() not in ("", "utf-8"):
             content = content.decode(charset)
         encoded = content.encode() if isinstance(content, str) else content

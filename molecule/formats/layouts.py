@@ -116,7 +116,9 @@ Layout = (
 )
 
 
-def read_layout(format_: str, value: Any, schema: Schema | None = None) -> Layout | None:
+def read_layout(
+    format_: str, value: Any, schema: Schema | None = None, *, refuses_formulas: bool = False
+) -> Layout | None:
     """Validate and return a format's layout, or None if the format has no settings.
 
     Raises `InvalidConfig`.
@@ -129,8 +131,11 @@ def read_layout(format_: str, value: Any, schema: Schema | None = None) -> Layou
         value = with_defaults(format_, value, schema)
     if format_ in ("csv", "excel"):
         settings = SettingsReader({} if value is None else value, "layout")
-        table_layout = csv_layout if format_ == "csv" else excel_layout
-        return table_layout(settings, has_schema=schema is not None)
+        if format_ == "excel":
+            return excel_layout(settings, has_schema=schema is not None)
+        return csv_layout(
+            settings, has_schema=schema is not None, refuses_formulas=refuses_formulas
+        )
     if format_ == "fixed_width":
         if value is None:
             raise InvalidConfig(

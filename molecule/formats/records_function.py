@@ -20,11 +20,17 @@ _EXPECTED: Final = f"one of {', '.join(_FORMATS)}"
 
 
 def function(
-    limits: Limits, files: Mapping[str, bytes] | None = None, used: dict[str, Schema] | None = None
+    limits: Limits,
+    files: Mapping[str, bytes] | None = None,
+    used: dict[str, Schema] | None = None,
+    *,
+    refuses_formulas: bool = False,
 ) -> Function:
     """Return the function. Compiling a call adds the schema that it names in `files` to `used`."""
     used = {} if used is None else used
-    call = partial(_records, limits.expression_function_bytes_max, used)
+    call = partial(
+        _records, limits.expression_function_bytes_max, used, refuses_formulas=refuses_formulas
+    )
     return Function("records", 2, 4, call, check=partial(_check, files, used))
 
 
@@ -44,7 +50,12 @@ def _check(
 
 
 def _records(
-    bytes_max: int, used: Mapping[str, Schema], value: Any, format_: Any, *rest: Any
+    bytes_max: int,
+    used: Mapping[str, Schema],
+    value: Any,
+    format_: Any,
+    *rest: Any,
+    refuses_formulas: bool,
 ) -> Any:
     # Most processes never call the function, and the readers take time to import.
     from molecule.formats.layouts import read_layout
@@ -63,7 +74,7 @@ def _records(
         options = ReadOptions(
             format_,
             record_bytes_max=bytes_max,
-            layout=read_layout(format_, layout, schema),
+            layout=read_layout(format_, layout, schema, refuses_formulas=refuses_formulas),
             is_text=True,
             schema=schema,
         )

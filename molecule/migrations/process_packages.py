@@ -21,7 +21,7 @@ from typing import Any, Final
 
 import orjson
 
-from molecule.expression.engine import Guards
+from molecule.expression.engine import NO_GUARDS, Guards
 from molecule.migrations import key_conditions, number_conversions, process_files, text_formulas
 from molecule.migrations.process_files import Hold
 
@@ -102,9 +102,13 @@ def has_former_keys(package: bytes) -> bool:
     return as_stored(package).endswith(_FORMER_KEYS)
 
 
-def guards(package: bytes) -> Guards:
-    """Return the inputs that a version must refuse, because their meaning has changed."""
-    return Guards(markup=has_former_keys(package))
+def guards(package: bytes, content: Mapping[str, Any]) -> Guards:
+    """Return the inputs that a decoded package must refuse, because their meaning has changed."""
+    if not has_former_keys(package):
+        return NO_GUARDS
+    is_checked = key_conditions.CHECKED in content["files"][content["file"]]
+    may_read_keys = text_formulas.may_matter("\n".join(content["files"].values()))
+    return Guards(markup=True, formulas=may_read_keys and not is_checked)
 
 
 def as_stored(package: bytes) -> bytes:

@@ -1,7 +1,7 @@
 """Protect the keys that releases up to 0.8.0 computed from a CSV field such as `="00123"`.
 
 Those releases kept the equals sign and the quotes, so such a record has another key today. Few
-files have such a field. A version therefore keeps running, and its readers refuse a file with one.
+files have such a field. A version therefore keeps running, and the CSV reader refuses an input with one.
 """
 
 import re
@@ -14,10 +14,9 @@ _MAY_HAVE_KEY: Final = re.compile(
     r"once_per|effect_key|record_key|\b(dedup|diff|running_total|dispatch|queue\.put|site\.send)\b"
 )
 """The last three pass records to a process whose keys are in another package."""
-_MAY_READ: Final = re.compile(r"csv|(file|ftp|object|smb)\.watch")
+_MAY_READ: Final = re.compile(r"csv|schema|\$records|(file|ftp|object|smb)\.watch")
 _WATCHES: Final = re.compile(r"(file|ftp|object|sftp|smb)\.watch")
 _READS: Final = re.compile(r"split|object\.get|(file|ftp|sftp|smb)\.read")
-_FUNCTION: Final = re.compile(r"""\$records\s*\(.*?["']csv\\?["']""", re.DOTALL)
 
 
 def may_matter(text: str) -> bool:
@@ -36,11 +35,9 @@ def needs_guard(part: Part) -> bool:
 
 
 def unguarded(text: str, files: Mapping[str, str]) -> Iterator[str]:
-    """Yield the other ways in which a process file with a key may get such a field."""
+    """Yield each lookup table from which a process file with a key may get such a field."""
     if not _MAY_HAVE_KEY.search(text):
         return
-    if _FUNCTION.search(text):
-        yield "`$records`"
     for path, content in files.items():
         if path.startswith("tables/") and '="' in content:
             yield f"the table {path}"

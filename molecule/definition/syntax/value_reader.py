@@ -6,6 +6,7 @@ found in one run.
 
 import dataclasses
 from collections.abc import Callable, Collection, Mapping
+from copy import copy
 from dataclasses import dataclass
 from typing import Any, Final
 
@@ -362,11 +363,16 @@ class ValueReader:
                 from molecule.formats.schemas.schema_files import load_named
 
                 self.schemas[node.text] = load_named(node.text, self.files)
-                return self.schemas[node.text]
-            return Schema(node.document_value())
+                schema = self.schemas[node.text]
+            else:
+                schema = Schema(node.document_value())
         except InvalidConfig as error:
             self.report(node, where, error.message)
             return None
+        if self.engine.guards.formulas:
+            schema = copy(schema)  # Other versions share a named schema.
+            schema.refuses_formulas = True
+        return schema
 
     def _anything(self, declared: Field, node: YamlNode, where: str) -> Any:
         if not declared.maps_to_schemas:

@@ -31,11 +31,13 @@ class CsvLayout(TableLayout):
     """True if the layout sets `quote`, so a quoted field may hold lines that look like rows."""
 
 
-def csv_layout(settings: SettingsReader, *, has_schema: bool = False) -> CsvLayout:
+def csv_layout(
+    settings: SettingsReader, *, has_schema: bool = False, refuses_formulas: bool = False
+) -> CsvLayout:
     """Validate and return the CSV settings. Raises `InvalidConfig`."""
     # Only the migration of a stored version writes this setting, so no message offers it.
-    refuses_formulas = settings.is_word("formulas", "refuse")
-    settings.reject_unknown(*_SETTINGS, *["formulas"] * refuses_formulas)
+    is_stated = settings.is_word("formulas", "refuse")
+    settings.reject_unknown(*_SETTINGS, *["formulas"] * is_stated)
     delimiter = settings.character("delimiter", ",") if settings.has("delimiter") else ""
     quote = "" if settings.is_word("quote", "none") else settings.character("quote", '"')
     for name, character in (("delimiter", delimiter), ("quote", quote)):
@@ -57,7 +59,7 @@ def csv_layout(settings: SettingsReader, *, has_schema: bool = False) -> CsvLayo
         escape_formulas=settings.choice(
             "escape_formulas", ("default", "strict", "none"), "default"
         ),
-        refuses_formulas=refuses_formulas,
+        refuses_formulas=refuses_formulas or is_stated,
         is_quote_stated=settings.has("quote"),
         **table_settings(settings, has_schema=has_schema),
     )

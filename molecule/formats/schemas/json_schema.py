@@ -41,6 +41,8 @@ class Schema:
     files: Mapping[str, str] = MappingProxyType({})
     """The text of the repository files that the schema consists of, by path."""
     native: Any = None
+    refuses_formulas = False
+    """True if a CSV body with a field such as `="00123"` is unreadable, to protect stored keys."""
     _checks_formats = False
 
     def __init__(self, schema: Any, *, checks_formats: bool = False) -> None:

@@ -1,17 +1,22 @@
 """A stored version opens with its ID, even if a new deployment of its files would be refused."""
 
 import hashlib
+from dataclasses import replace
+from functools import partial
 
 import orjson
 import pytest
 
 from molecule.component.registry import discover
 from molecule.config import Limits
+from molecule.connector_base.http.responses.response_bodies import conform_body
 from molecule.definition import package, version_description
 from molecule.formats.layouts import read_layout
 from molecule.formats.reading import read
 from molecule.formats.records import ReadOptions, UnreadableInput
 from molecule.migrations import process_files, process_packages
+from molecule.model.errors import MoleculeError
+from tests.components.builders import a_context, a_document
 
 REGISTRY = discover(extensions=False)
 FILE = "processes/p.yaml"
@@ -147,10 +152,53 @@ def test_a_stored_version_refuses_a_field_whose_key_has_changed(head, layout, ke
         assert last_id(b'="007"') == "007"
 
 
-def test_a_stored_version_is_held_if_a_function_reads_its_keys_from_csv():
-    steps = """{id: s, type: split, path: "$records(text, 'csv')"}, {id: d, type: diff, by: id}"""
-    old = process_packages.with_marks_of_age(stored(steps, 2), 5, {12: 1, 13: 9})
-    assert "`$records` in processes/p.yaml may now give another key" in opened(old).hold
+SCHEMA = "{type: array, items: {type: object, properties: {id: {type: string}}}}"
+
+
+def read_by_listener(definition, text):
+    request = a_document(text.encode())
+    return definition.trigger.api.read_request(replace(request, media_type="text/csv")).value
+
+
+def read_from_response(definition, text):
+    schema = definition.steps[0].config.anything("schema")
+    return conform_body(text, {"content-type": "text/csv"}, schema)[0]
+
+
+def read_by_function(definition, text):
+    path = definition.steps[1].config.expression("path")
+    return path.value(a_document(text), a_context().names)
+
+
+@pytest.mark.parametrize("read_csv", [read_by_listener, read_from_response, read_by_function])
+@pytest.mark.parametrize(
+    ("at_ms", "head", "key", "is_refused"),
+    [
+        (5, "", "dedup", True),
+        (5, "", "distinct", False),
+        (5, "# keys: checked\n", "dedup", False),
+        (10, "", "dedup", False),
+    ],
+)
+def test_csv_in_a_body_or_a_string_is_guarded_too(read_csv, at_ms, head, key, is_refused):
+    head += f"trigger: {{type: http.listen, path: /p, method: POST, schema: {SCHEMA}}}\n"
+    steps = f"""{{id: get, type: http.request, connection: api, schema: {SCHEMA}}},
+      {{id: rows, type: split, path: $rows($)}}, {{id: new, type: {key}, key: id}}"""
+    content = orjson.loads(stored(steps, 2, head))
+    content["files"] |= {
+        "connections/api.yaml": "connection: api\nconnector: http\nbase_url: http://127.0.0.1\n",
+        "functions/rows.jsonata": "function($text) { $records($text, 'csv') }",
+    }
+    built = orjson.dumps(content, option=orjson.OPT_SORT_KEYS)
+    process = opened(process_packages.with_marks_of_age(built, at_ms, {12: 1, 13: 9}))
+    assert not process.hold
+    read_rows = partial(read_csv, process.definition)
+    assert read_rows("id\n007\n8\n") == [{"id": "007"}, {"id": "8"}]
+    if is_refused:
+        with pytest.raises(MoleculeError, match="`# keys: checked`"):
+            read_rows('id\n="007"\n8\n')
+    else:
+        assert read_rows('id\n="007"\n8\n') == [{"id": "007"}, {"id": "8"}]
 
 
 def test_a_stored_version_is_held_if_its_own_idempotency_key_was_not_sent():
