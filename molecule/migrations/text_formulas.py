@@ -1,7 +1,7 @@
 """Protect the keys that releases up to 0.8.0 computed from a CSV field such as `="00123"`.
 
 Those releases kept the equals sign and the quotes, so such a record has another key today. Few
-files have such a field. A version therefore keeps running, and the CSV reader refuses an input with one.
+files have such a field. A version therefore keeps running, and its CSV readers refuse one.
 """
 
 import re

@@ -36,9 +36,9 @@ def misread_number(source: str, term: Term) -> tuple[str, str] | None:
     else:
         return None
     options = f'{{"decimal": "{decimal}", "grouping": "{grouping}", "strict": true}}'
+    written = source[term.position : term.end]
     return (
-        f"{source[term.position : term.end]} only replaces separators, so it reads "
-        f"0{grouping}125 as 125",
+        f"{written} only replaces separators, so it reads 0{grouping}125 as 125",
         f'write $parse_decimal({source[value.position : value.end]}, "#,##0.#", {options})',
     )
 

@@ -643,6 +643,7 @@ def _build_upgrade_actions(
         replica_locator=deps.replica_locator,
         admission=deps.retention.admission,
         recheck=recheck,
+        store=deps.store,
         grants=GrantStore(deps.records, deps.state, sources),
         sources=sources,
         certificates=deps.certificates.expiries,

@@ -304,6 +304,7 @@ class GatewayFixture:
             replica_locator=single_voter_locator(node),
             admission=lambda: (self.level, "n1"),
             recheck=recheck,
+            store=node.store,
             sources=sources,
             grants=GrantStore(records, lambda: node.state, sources),
             certificates=certificates,

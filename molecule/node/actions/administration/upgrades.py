@@ -26,6 +26,7 @@ from molecule.model.operations.administration.cluster import (
 )
 from molecule.model.operations.declaration.base import NoArguments, ReasonArguments
 from molecule.model.runtime.disk_usage import DiskPressure
+from molecule.model.settings.outbound_grants import Grant
 from molecule.node.certificates.expiry import ExpiryByNode, FetchExpiries
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.documents.replica_locator import ReplicaLocator
@@ -36,9 +37,11 @@ from molecule.node.queries.deployed.source_files import SourceQueries, short_ver
 from molecule.node.replication import protobuf_conversion, rejections, upgrade_guard
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.replication.member_addresses import MemberAddresses
-from molecule.node.tenants.grant_store import GrantStore
+from molecule.node.tenants import computed_hosts
+from molecule.node.tenants.grant_store import GrantStore, describe
 from molecule.scheduler.explanations import restart_safety
 from molecule.scheduler.stalled_voters import StalledVoters
+from molecule.storage.state_store import StateStore
 from molecule.wire.v1 import commands_pb2 as c
 
 _log = structlog.get_logger()
@@ -113,11 +116,13 @@ class UpgradeActions:
         sources: SourceQueries,
         certificates: FetchExpiries,
         grants: GrantStore,
+        store: StateStore,
         now_ms: Callable[[], int] = wall_ms,
         stalled: Callable[[], StalledVoters] = dict,
     ) -> None:
         self._stalled = stalled
         self._grants = grants
+        self._store = store
         self._config = config
         self._state = state
         self._forwarder = forwarder
@@ -185,6 +190,7 @@ class UpgradeActions:
                 for check in await self._check_environment(call.actor, name)
             ],
             *await self._check_alert_routes(),
+            *await self._check_computed_hosts(),
             self._check_backup(),
         ]
         return {
@@ -340,6 +346,24 @@ class UpgradeActions:
         advice = "add a route with `alerts` to each environment that an operator watches"
         return [Check("alert routes", None, message, advice)]
 
+    async def _check_computed_hosts(self) -> list[Check]:
+        """Name the hosts that finalizing grants although no connection names them."""
+        advice = "if one is not intended, withdraw them with `molecule environment outbound clear`"
+        return [
+            Check(
+                f"computed addresses of {name}",
+                None,
+                f"finalizing grants {describe(hosts)}",
+                advice,
+            )
+            for name in (() if self._grants.can_store else self._environments())
+            if (hosts := await self._computed_hosts(name))
+        ]
+
+    async def _computed_hosts(self, environment: str) -> list[Grant]:
+        granted = await self._grants.current(environment)
+        return await computed_hosts.missing_grants(self._state(), self._store, environment, granted)
+
     def _environments(self) -> list[str]:
         state = self._state()
         return sorted(name for name in state.environments if state.deployed_in(name))
@@ -399,7 +423,8 @@ class UpgradeActions:
         try:
             await call.wait_until_visible()
             for environment in sorted(self._state().environments):
-                await self._grants.add(call.actor, environment, (), within_s=call.within_s)
+                hosts = await self._computed_hosts(environment)
+                await self._grants.add(call.actor, environment, hosts, within_s=call.within_s)
             places = await self._grants.shared_places()
         except MoleculeError as error:
             raise OutcomeUnknown(
