@@ -17,7 +17,8 @@ STEPS = [
     {"type": "http.download", "connection": "api", "url": "${link}", "to_connection": "own"}
     | {"to": "${name}"},
     {"type": "http.request", "connection": "api", "path": "/${name}", "output": "keep"},
-    {"type": "file.write", "connection": "shared", "path": "${name}", "content": "${name}"},
+    {"type": "file.write", "connection": "shared", "path": "${name}"}
+    | {"content": "<html>${text}</html>"},
 ]
 
 
@@ -68,8 +69,8 @@ def test_an_upgrade_keeps_two_environments_running_and_apart(tmp_path):
         texts = {path: json.dumps(content) for path, content in files.items()}
         return api.send("POST", f"apply?environment={environment}", {"files": texts}, token=token)
 
-    def run(environment, name, linked):
-        document = {"name": name, "link": f"http://{linked.host}/{name}"}
+    def run(environment, name, linked, text="Ada"):
+        document = {"name": name, "text": text, "link": f"http://{linked.host}/{name}"}
         body = {"process": "job", "environment": environment, "input": document}
         return api.call("POST", "executions?wait=60s", body, key=name)
 
@@ -79,7 +80,7 @@ def test_an_upgrade_keeps_two_environments_running_and_apart(tmp_path):
             ended = run(environment, name, linked)
             assert ended["state"] == "COMPLETED", ended
             assert (tmp_path / environment / name).read_text() == "ok"
-            assert name in (tmp_path / "shared" / name).read_text()
+            assert "<html>Ada</html>" in (tmp_path / "shared" / name).read_text()
         assert target.seen[-1] == (f"/prod-{when}", f"Bearer {SECRET}")
         assert links.seen[-1] == (f"/prod-{when}", None)
 
@@ -104,4 +105,5 @@ def test_an_upgrade_keeps_two_environments_running_and_apart(tmp_path):
             deliver("after")
             assert "dev has no grant" in str(run("dev", "other", links))
             assert len(links.seen) == 2
+            assert "write ${$raw(text)}" in str(run("dev", "markup", target, "a<br>b"))
     assert not list((tmp_path / "prod").glob("dev-*"))

@@ -32,9 +32,11 @@ def stored(steps, version=1, head=""):
 
 
 def opened(content, url="sqlite:///erp.db"):
+    addresses = f"{{erp: {{url: '{url}'}}, api: {{base_url: 'http://127.0.0.1'}}}}"
     files = {
         FILE: f"molecule: 2\nprocess: p\nsteps: [{UPSERT}]\n",
-        "environments/dev.yaml": f"environment: dev\nconnections: {{erp: {{url: '{url}'}}}}\n",
+        "environments/dev.yaml": f"environment: dev\nconnections: {addresses}\n",
+        "connections/api.yaml": "connection: api\nconnector: http\n",
     }
     encoded = {path: text.encode() for path, text in (files | CONNECTION).items()}
     settings = package.build(encoded, "dev", REGISTRY).environment_settings
@@ -152,7 +154,7 @@ def test_a_stored_version_refuses_a_field_whose_key_has_changed(head, layout, ke
         assert last_id(b'="007"') == "007"
 
 
-SCHEMA = "{type: array, items: {type: object, properties: {id: {type: string}}}}"
+SCHEMA = '{"type": "array", "items": {"type": "object", "properties": {"id": {"type": "string"}}}}'
 
 
 def read_by_listener(definition, text):
@@ -181,12 +183,14 @@ def read_by_function(definition, text):
     ],
 )
 def test_csv_in_a_body_or_a_string_is_guarded_too(read_csv, at_ms, head, key, is_refused):
-    head += f"trigger: {{type: http.listen, path: /p, method: POST, schema: {SCHEMA}}}\n"
+    head += "trigger: {type: http.listen, path: /p, method: POST, schema: rows}\n"
     steps = f"""{{id: get, type: http.request, connection: api, schema: {SCHEMA}}},
       {{id: rows, type: split, path: $rows($)}}, {{id: new, type: {key}, key: id}}"""
     content = orjson.loads(stored(steps, 2, head))
     content["files"] |= {
-        "connections/api.yaml": "connection: api\nconnector: http\nbase_url: http://127.0.0.1\n",
+        "connections/api.yaml": "connection: api\nconnector: http\n",
+        "schemas/rows.yaml": "json_schema: rows.json",
+        "schemas/rows.json": SCHEMA,
         "functions/rows.jsonata": "function($text) { $records($text, 'csv') }",
     }
     built = orjson.dumps(content, option=orjson.OPT_SORT_KEYS)
