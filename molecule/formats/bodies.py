@@ -5,7 +5,7 @@ from typing import Any, Final
 from molecule.formats.layouts import XmlLayout, read_layout
 from molecule.formats.reading import read_all
 from molecule.formats.records import BadRecord, ReadOptions, UnreadableInput
-from molecule.formats.schemas.json_schema import Schema
+from molecule.formats.schemas.json_schema import Schema, refuses_formulas
 from molecule.formats.writing import write
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
@@ -29,8 +29,7 @@ def _options(
 ) -> tuple[bytes, ReadOptions]:
     """Return a body as bytes, and the options for reading it. Raises `UnreadableInput`."""
     try:
-        refuses_formulas = schema is not None and schema.refuses_formulas
-        layout = read_layout(format_, None, schema, refuses_formulas=refuses_formulas)
+        layout = read_layout(format_, None, schema, refuses_formulas=refuses_formulas(schema))
         if isinstance(content, bytes) and charset.lower() not in ("", "utf-8"):
             content = content.decode(charset)
         encoded = content.encode() if isinstance(content, str) else content

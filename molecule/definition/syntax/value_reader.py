@@ -6,7 +6,6 @@ found in one run.
 
 import dataclasses
 from collections.abc import Callable, Collection, Mapping
-from copy import copy
 from dataclasses import dataclass
 from typing import Any, Final
 
@@ -29,7 +28,7 @@ from molecule.expression.engine import Engine
 from molecule.expression.errors import ExpressionError
 from molecule.expression.expression import Expression, Expressions, compile_one, nested
 from molecule.expression.template import Template, compile_template
-from molecule.formats.schemas.json_schema import Schema
+from molecule.formats.schemas.json_schema import Schema, refusing_formulas
 from molecule.formats.xml import schema as xml_schema
 from molecule.formats.xml.stylesheet import load_stylesheet
 from molecule.model import error_text
@@ -369,10 +368,7 @@ class ValueReader:
         except InvalidConfig as error:
             self.report(node, where, error.message)
             return None
-        if self.engine.guards.formulas:
-            schema = copy(schema)  # Other versions share a named schema.
-            schema.refuses_formulas = True
-        return schema
+        return refusing_formulas(schema) if self.engine.guards.formulas else schema
 
     def _anything(self, declared: Field, node: YamlNode, where: str) -> Any:
         if not declared.maps_to_schemas:

@@ -9,6 +9,7 @@ import hashlib
 import re
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from copy import copy
 from decimal import Decimal
 from functools import cached_property
 from itertools import islice
@@ -41,8 +42,7 @@ class Schema:
     files: Mapping[str, str] = MappingProxyType({})
     """The text of the repository files that the schema consists of, by path."""
     native: Any = None
-    refuses_formulas = False
-    """True if a CSV body with a field such as `="00123"` is unreadable, to protect stored keys."""
+    _refuses_formulas = False
     _checks_formats = False
 
     def __init__(self, schema: Any, *, checks_formats: bool = False) -> None:
@@ -174,3 +174,15 @@ def _json_path(path: list[str | int]) -> str:
 
 def _truncate(text: str) -> str:
     return text if len(text) <= _REASON_LENGTH_MAX else f"{text[:_REASON_LENGTH_MAX]}..."
+
+
+def refusing_formulas(schema: Schema) -> Schema:
+    """Return a copy that makes a CSV body with a field such as `="00123"` unreadable."""
+    guarded = copy(schema)  # Other versions share a named schema.
+    guarded._refuses_formulas = True  # noqa: SLF001 - extensions see a schema's public members
+    return guarded
+
+
+def refuses_formulas(schema: Schema | None) -> bool:
+    """Return whether a schema is a result of `refusing_formulas`."""
+    return schema is not None and schema._refuses_formulas  # noqa: SLF001
