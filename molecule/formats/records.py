@@ -159,12 +159,15 @@ class ReadOptions:
         return "utf-8" if self.charset in TRANSCODED_CHARSETS else self.charset
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True)
 class _Numbered:
     """The position of a record among those that share its number.
 
     Records share a number if the reader recovers them from one row, such as the CSV lines between
     two stray quotes.
+
+    Invariant: a record is never changed. It is not frozen, because that makes each several times
+    as costly to create.
     """
 
     part: int = 0
@@ -172,7 +175,7 @@ class _Numbered:
     """True if the next record has the same number, so reading cannot resume after this one."""
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class Record(_Numbered):
     """One successfully read record.
 
@@ -192,7 +195,7 @@ class Record(_Numbered):
     """The record as the input has it, which is kept if the record does not fit a schema."""
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class RecordBlock(Record):
     """Consecutive valid records. `line` is where the block starts."""
 
@@ -201,7 +204,7 @@ class RecordBlock(Record):
     """Returns the line and the content of the record at an index."""
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class BadRecord(_Numbered):
     """An unreadable record, with the reason. `column` is 0 if unknown.
 

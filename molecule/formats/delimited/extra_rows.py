@@ -136,6 +136,7 @@ class ExtraRows:
             self._starts.add(start)
         self._amounts, self._labels = self._telling_columns() if self._finds_totals else ([], [])
         """A column in which a header would have a word, and those that can label a subtotal."""
+        self._labels_end = max(self._labels, default=-1) + 1
 
     def _telling_columns(self) -> tuple[list[int], list[int]]:
         rows = [self._padded(fields) for at, fields in self._sample if at != self._units_line]
@@ -227,11 +228,11 @@ class ExtraRows:
 
     def label_of(self, fields: Sequence[str]) -> int | None:
         """Return the index of a row's label, if the sums decide whether it is a subtotal."""
-        for at in self._labels:
-            text = fields[at].lower() if at < len(fields) else ""
-            has_word = "tota" in text or "sum" in text or "gesamt" in text or "ergebnis" in text
-            if has_word and may_be_subtotal(fields, at):
-                return at
+        text = " ".join(fields[: self._labels_end]).lower()
+        if "tota" in text or "sum" in text or "gesamt" in text or "ergebnis" in text:
+            for at in self._labels:
+                if may_be_subtotal(fields, at):
+                    return at
         return None
 
     def add(self, line: int, fields: Sequence[str], size_bytes: int, sums: ColumnSums) -> str:

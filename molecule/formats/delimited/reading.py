@@ -10,7 +10,7 @@ from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from functools import cache, partial
-from itertools import dropwhile
+from itertools import chain, dropwhile
 from typing import Any, Final
 
 from molecule.formats.delimited.columnar_reading import Block, BlockReader, LineBuffer
@@ -166,22 +166,23 @@ def _with_judged_totals(
         return "" if extra.label_of(fields) is None else verdicts_of_whole().get(line, "")
 
     sums, tail = new_sums(), deque[Row]()
-    yield from _before_tail(rows, table, sums, tail, extra.add if whole is None else look_up)
-    judged = [(row[0], row[2]) for row in tail]
-    if whole is None:
-        verdicts = extra.judge_footer(judged, sums)
-    elif extra.may_have_footer(judged):
-        verdicts = verdicts_of_whole()
-    else:
-        verdicts = {line: look_up(line, fields) for line, fields in judged}
-    for line, content, fields, error in tail:
-        if (verdict := verdicts.get(line, "")) != SKIPPED:
-            yield (
-                line,
-                content,
-                fields,
-                verdict or error if error == STARTS_TABLE else error or verdict,
-            )
+
+    def judged_tail() -> Iterator[Row]:
+        judged = [(row[0], row[2]) for row in tail]
+        if whole is None:
+            verdicts = extra.judge_footer(judged, sums)
+        elif extra.may_have_footer(judged):
+            verdicts = verdicts_of_whole()
+        else:
+            verdicts = {line: look_up(line, fields) for line, fields in judged}
+        for line, content, fields, error in tail:
+            if (verdict := verdicts.get(line, "")) != SKIPPED:
+                reason = verdict or error if error == STARTS_TABLE else error or verdict
+                yield line, content, fields, reason
+
+    # Unlike `yield from`, a chain adds no frame that every row must pass.
+    add = extra.add if whole is None else look_up
+    return chain(_before_tail(rows, table, sums, tail, add), judged_tail())
 
 
 def _before_tail(
@@ -273,9 +274,14 @@ class _RecordBuilder:
             if notation.untyped and notation.may_be_open(content):
                 cells = zip(names, fields, strict=False)
                 notation.check_untyped(text for name, text in cells if name in notation.untyped)
-            if is_regular and is_plain and len(content) <= bytes_max and not (error or part):
-                value = dict(zip(names, fields, strict=True))
-                yield Record(number, line, value, len(content), "", NO_TYPES, content)
+            if (
+                is_regular
+                and is_plain
+                and (size := len(content)) <= bytes_max
+                and not (error or part)
+            ):
+                value = dict(zip(names, fields))  # noqa: B905 - the keyword slows every row
+                yield Record(number, line, value, size, "", NO_TYPES, content)
                 continue
             for piece in self._split_at_carriage_returns(row):
                 yield self._record(number, part, piece)

@@ -114,11 +114,16 @@ class RowReader:
 
     def __iter__(self) -> Iterator[Row]:
         dialect, ahead = self._dialect, self._ahead
-        for line in self._lines:
-            (number, content), totals = line, _NO_TOTALS
+        delimiter, quote, codec = dialect.delimiter, dialect.quote, dialect.codec
+        for number, content in self._lines:
+            text = content.decode(codec, "replace")
+            if not quote or quote not in text:
+                yield number, content, text.rstrip("\r\n").split(delimiter), ""
+                continue
+            totals = _NO_TOTALS
             while True:
                 try:
-                    fields, is_open = split_line(self._decode(content), dialect)
+                    fields, is_open = split_line(text, dialect)
                 except csv.Error:
                     yield number, content, [], _TEXT_AFTER_QUOTE
                 else:
@@ -128,7 +133,8 @@ class RowReader:
                         yield number, content, fields, ""
                 if not ahead:
                     break
-                (number, content), totals, _, _ = ahead.popleft()
+                (number, content), totals, _, _ = ahead.popleft()  # noqa: PLW2901
+                text = self._decode(content)
 
     def _multi_line_row(self, number: int, content: bytes, width: int, start: _Totals) -> Row:
         """Return the row that starts with a line of `width` fields, the last of them unfinished."""
