@@ -5,6 +5,8 @@ keeps the dynamic scheduling of `tests.scheduling`, because its tests differ wid
 """
 
 import zlib
+from bisect import bisect_left
+from functools import cache
 from pathlib import Path
 from typing import Any, Final
 
@@ -57,5 +59,12 @@ def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool 
     if shard is None or collection_path.is_dir():
         return None
     number, count = shard
-    path = str(collection_path).removeprefix(f"{config.rootpath}/")
-    return zlib.crc32(path.encode()) % count != number or None
+    folder = str(collection_path.parent).removeprefix(f"{config.rootpath}/")
+    position = bisect_left(_test_files(collection_path.parent), collection_path.name)
+    return (zlib.crc32(folder.encode()) + position) % count != number or None
+
+
+@cache
+def _test_files(folder: Path) -> list[str]:
+    """Return a folder's test files. They are dealt in turn, because their costs are alike."""
+    return sorted(path.name for path in folder.glob("test_*.py"))
