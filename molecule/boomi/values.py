@@ -35,6 +35,7 @@ from molecule.boomi.translation import (
     is_set,
     whole_number,
 )
+from molecule.expression.places import has_syntax
 
 FUNCTIONS: Final = {
     "as_text": (
@@ -332,7 +333,8 @@ def is_constant(expression: str) -> bool:
 
 
 def template(parts: Sequence[str | tuple[str]]) -> str:
-    """Join literal strings and expression tuples into a template."""
+    """Join literals and expression tuples into a template that, like Boomi, escapes nothing."""
+    is_escaped = has_syntax("".join(part if isinstance(part, str) else "${}" for part in parts))
     merged: list[str | tuple[str]] = []
     for part in parts:
         if isinstance(part, str) and merged and isinstance(merged[-1], str):
@@ -342,7 +344,7 @@ def template(parts: Sequence[str | tuple[str]]) -> str:
     text = ""
     for index, part in enumerate(merged):
         if isinstance(part, tuple):
-            text += f"${{{part[0]}}}"
+            text += f"${{$raw({part[0]})}}" if is_escaped else f"${{{part[0]}}}"
         elif part.endswith("$") and index + 1 < len(merged):
             # A dollar sign directly before a placeholder would escape it.
             plain = part.rstrip("$")

@@ -18,9 +18,10 @@ from molecule.expression.engine import Engine
 from molecule.expression.errors import ExpressionError
 from molecule.expression.expression import NOTHING, compile_one
 from molecule.expression.names import Names
+from molecule.expression.places import as_written
 from molecule.expression.state.shared_state import SharedState
 from molecule.expression.table_function import TableFunction
-from molecule.expression.template import compile_text
+from molecule.expression.template import compile_template
 from molecule.formats import records_function
 from molecule.model.codec import payload, type_tags
 from molecule.model.document import Document
@@ -103,7 +104,9 @@ class _Evaluator:
     def expression(self, kind: str, source: str) -> Any:
         """Evaluate an `expression`, a `condition` or a `template`."""
         if kind == "template":
-            return compile_text(source, self._engine).value(self._document, self._names)
+            return as_written(compile_template(source, self._engine)).value(
+                self._document, self._names
+            )
         compiled = compile_one(source, self._engine)
         run = compiled.is_true if kind == "condition" else compiled.value
         return run(self._document, self._names)

@@ -29,7 +29,7 @@ BUILT_IN: Final[Mapping[str, Function]] = {
 }
 STANDARD_FUNCTIONS: Final = tuple(name for name, one in BUILT_IN.items() if not one.arguments_min)
 """The names of JSONata's own functions."""
-_MARKUP: Final = re.compile(r"""</?[A-Za-z][\w:.-]*[ />]|&#?\w+;|(?<=\\)\\["n]""")
+_MARKUP: Final = re.compile(r"""</?[A-Za-z][\w:.-]*[ />]|&#?\w+;|(?<=\\)\\["n]|(?<=")''(?=")""")
 
 
 class Guards(NamedTuple):

@@ -42,6 +42,11 @@ class StringTemplate:
     parts: tuple[str | Expression, ...]
     field: str
 
+    @property
+    def declared(self) -> str:
+        """The type of the interpolated string."""
+        return ""
+
     def value(self, document: Document, names: Names) -> Any:
         """Return the interpolated string, or the raw value if the template is one expression."""
         if len(self.parts) == 1 and isinstance(self.parts[0], Expression):
@@ -165,6 +170,8 @@ def _typed(shape: Any, document: Document, names: Names) -> tuple[Any, str]:
         case StringTemplate(parts=(Expression() as expression,)):
             value, declared = expression.typed(document, names)
             return shape.required(expression, value), declared
+        case StringTemplate():
+            return shape.text(document, names), shape.declared
         case dict():
             return object_of({at: _typed(part, document, names) for at, part in shape.items()})
         case list():

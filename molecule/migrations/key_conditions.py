@@ -12,6 +12,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 
 from molecule.definition.syntax.safe_yaml import YamlNode
+from molecule.expression.places import has_syntax
 from molecule.expression.source_tree import Form, Term, parse
 from molecule.migrations.expressions import has_fallback
 from molecule.migrations.process_settings import scalars, steps_in, text
@@ -48,7 +49,7 @@ _SPELLING: Final = ("&", "$string", "$serialize")
 def may_have_any(package: bytes) -> bool:
     """Return False if a package certainly has no such key, without parsing it."""
     operations = "|".join((_CONDITION, *map(re.escape, _SPELLING))).encode()
-    operations += rb"|data\.hash|excel|media_type|\$sha256"
+    operations += rb"|data\.hash|excel|media_type|message|\$sha256"
     has_header = _HEADER.encode() in package.lower()
     if re.search(_RETURNS.encode(), package, re.IGNORECASE):
         return True
@@ -139,8 +140,11 @@ def escaped_texts(process: YamlNode) -> Iterator[str]:
     steps = list(steps_in(process))
     for step in steps:
         type_ = text(step, "type")
-        is_markup = type_ == "message" and re.search("xml|html|json", text(step, "media_type"))
-        is_template = bool(is_markup) and "${" in text(step, "value")
+        value = step.items.get("value") if type_ == "message" else None
+        has_type = re.search("xml|html|json|csv|form|hl7|graphql", text(step, "media_type"))
+        is_template = (bool(value and has_type) and "${" in text(step, "value")) or any(
+            "${" in one and has_syntax(one) for one in scalars(value)
+        )
         if not (is_template or (type_ == "combine" and text(step, "format") == "csv")):
             continue
         later = _readers_source(step, steps)

@@ -38,7 +38,9 @@ _CASCADING: Final = b',"cascades":true}'
 _FORMER_KEYS: Final = b',"keys":"0.8.0"}'
 """It follows the mark for cascades."""
 _MIGRATED: Final = b'{"migration":'
-_MAY_ESCAPE: Final = re.compile(rb"\b(body|content|headers|html|media_type|mail\.send)\b")
+_MAY_ESCAPE: Final = re.compile(
+    rb"\b(body|content|headers|html|media_type|mail\.send|message|query|url)\b|</"
+)
 _CASCADES_NOTE: Final = (
     "`sql.replace` now fails rather than cascade to a table that no later step fills; if another "
     "writer refills such a table, add `table_rules: cascade`"

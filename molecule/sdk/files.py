@@ -16,6 +16,7 @@ from molecule.connector_base.remote.move import RemoteMove, move_spec
 from molecule.connector_base.remote.read import RemoteRead, read_spec
 from molecule.connector_base.remote.watch import RemoteWatch, watch_spec
 from molecule.connector_base.remote.write import RemoteWrite, write_spec
+from molecule.expression.places import WINDOWS_PATH
 from molecule.model.naming.unc_paths import UncPath, parse_unc_path
 
 REMOTE_FIELDS: Final = FIELDS
@@ -23,6 +24,7 @@ REMOTE_FIELDS: Final = FIELDS
 
 __all__ = [
     "REMOTE_FIELDS",
+    "WINDOWS_PATH",
     "FileInfo",
     "FileLocked",
     "Outgoing",

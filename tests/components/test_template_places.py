@@ -5,6 +5,7 @@ import io
 import json
 from html import escape
 from html.parser import HTMLParser
+from urllib.parse import parse_qsl, unquote, urlsplit
 
 import pytest
 from lxml import etree
@@ -171,8 +172,8 @@ def test_a_published_message_is_escaped():
 @pytest.mark.parametrize(
     ("template", "expected"),
     [
-        ("${t}", "<b>"),
-        ("${t}\n", "<b>"),
+        ("${$raw(t)}", "<b>"),
+        ("${$escape_html(t)}\n", "&lt;b&gt;"),
         ("<p>${$raw(t)}${t}", "<p><b>&lt;b&gt;"),
         ("<p>${$escape_html(t)}", "<p>&lt;b&gt;"),
         ("<p>${ $raw('<i>' & $escape_html(t)) }", "<p><i>&lt;b&gt;"),
@@ -270,6 +271,8 @@ def test_a_csv_cell_is_no_formula_and_numbers_stay(form):
     run = ["+A1", "-A1&B1", "+1+1", "-$A$1", "+A:A", "@a1", "-2*3", "=1"]
     kept = ["+49 30 1234", "+1 (555) 010-0100", "-5", "-1,5", "-1E+5", "-5 EUR", "-", "+++"]
     kept += ["- item", "+05:30", "@ann", "1;-2", "a,=1+1", "-10%", "+/-"]
+    kept += ["+++123/4567/89012+++", "-ve (culture)", "- take 2 (morning)"]
+    run += ["-SUM(1)", '+HYPERLINK ("a")', "+1+(2)", "-f (g(1))"]
     cases = {text: f"'{text}" for text in run} | {text: text for text in kept}
     cases |= {"a;=1+1": "a;'=1+1", "a\t+A1;b": "a\t'+A1;b"}
     layout = CsvLayout(has_header=False)
@@ -282,3 +285,163 @@ def test_a_csv_cell_is_no_formula_and_numbers_stay(form):
         else:
             written = format_csv_rows(["a"], rows, layout)
         assert next(csv.reader(io.StringIO(written))) == [expected]
+
+
+def built(template, **value):
+    step = a_step(json.dumps({"type": "message", "value": template}))
+    return step.component.process(a_document(value), a_context()).document
+
+
+def sent_after(document, step):
+    return a_step(json.dumps(step)).component.prepare(document, a_context()).body
+
+
+@pytest.mark.parametrize(
+    ("template", "placeholder"),
+    [("<p>Dear ${t}</p>", "${$}"), ({"body": "<p>Dear ${t}</p>"}, "${body}\n")],
+)
+def test_a_message_that_is_written_as_html_reaches_a_mail_escaped(template, placeholder):
+    mail = {**MAIL, "to": "b@example.com", "html": placeholder}
+    content = sent_after(built(template, t="R&D <b>x</b>"), mail)["content"]
+    assert mime.parse(content)["html"].strip() == "<p>Dear R&amp;D &lt;b&gt;x&lt;/b&gt;</p>"
+
+
+@pytest.mark.parametrize("text", TEXTS)
+def test_the_literal_text_of_a_string_shows_its_syntax(text):
+    xml = sent_after(built("<s:a xmlns:s='x'>${t}</s:a>", t=text), POST)["content"]
+    assert (etree.fromstring(xml).text or "") == text
+    as_json = {**POST, "headers": {"Content-Type": "application/json"}}
+    assert json.loads(sent_after(built('{"n": "${t}"}', t=text), as_json)["content"]) == {"n": text}
+    for body in ({"content": '<p id="a">${t}</p>'}, r'{"content": "<p id=\"a\">${t}</p>"}'):
+        content = sent({**POST, "body": body}, t=text)["content"]
+        assert json.loads(content) == {"content": f'<p id="a">{escape(text)}</p>'}
+    query = built('query { user(name: "${t}") { id } }', t=text).value
+    assert query == f"query {{ user(name: {json.dumps(text)}) {{ id }} }}"
+
+
+@pytest.mark.parametrize("template", ["Ada <${t}>", "<${t}|link>", "a < ${t} > b", "le '${t}'"])
+def test_text_without_a_syntax_is_not_escaped(template):
+    assert built(template, t="&'").value == template.replace("${t}", "&'")
+
+
+def test_the_text_of_a_mail_is_not_escaped():
+    mail = sent({**MAIL, "to": "b@example.com", "text": "<p>${t}</p>"}, t="R&D")
+    assert mime.parse(mail["content"])["text"].strip() == "<p>R&D</p>"
+
+
+def test_a_mail_whose_html_is_one_placeholder_sends_no_unknown_tags():
+    page = "<html><p>Hi</p></html>"
+    assert [html_of("${t}", t=one) for one in ("a < b", page)] == ["a &lt; b", page]
+    for template in ("${t}", "${t}\n", '${"<html>" & t & "</html>"}'):
+        step = {**MAIL, "to": "b@example.com", "html": template}
+        assert "write ${$raw(" in refusal(step, t="A <b>x</b>")
+
+
+FORM = {**POST, "headers": {"Content-Type": "application/x-www-form-urlencoded"}}
+
+
+@pytest.mark.parametrize("placeholder", ["t", "$encodeUrlComponent(t)"])
+@pytest.mark.parametrize("text", ["a+b&role=admin #", "Ä/100%", "'\"<"])
+def test_a_value_stays_in_its_parameter_of_a_form_or_a_link(placeholder, text):
+    pairs = f"name=${{{placeholder}}}&role=user"
+    expected = [("name", text), ("role", "user")]
+    assert parse_qsl(sent({**FORM, "body": pairs}, t=text)["content"].decode()) == expected
+    link = etree.HTML(html_of(f'<a href="https://example.com/?{pairs}">a</a>', t=text))
+    assert parse_qsl(urlsplit(link.find(".//a").get("href")).query) == expected
+
+
+@pytest.mark.parametrize(
+    ("href", "text", "expected"),
+    [
+        ("${t}", "https://example.com/?a=1&b=2", "https://example.com/?a=1&amp;b=2"),
+        ("https://example.com/${t}", "a?b#", "https://example.com/a%3Fb%23"),
+        ("https://example.com/${$encodeUrl(t)}", "a/b c", "https://example.com/a/b%20c"),
+        ("/?a=1&amp;b=${$escape_html(t)}", "&", "/?a=1&amp;b=%26"),
+        ("mailto:${t}", "a@example.com", "mailto:a@example.com"),
+    ],
+)
+def test_a_link_is_encoded_once(href, text, expected):
+    assert html_of(f'<a href="{href}">', t=text) == f'<a href="{expected}">'
+
+
+def test_a_form_keeps_what_its_author_has_encoded():
+    body = 'a=${t}${t ? "&b=1" : ""}&${rest}'
+    assert sent({**FORM, "body": body}, t="1", rest="c=1&d=2")["content"] == b"a=1&b=1&c=1&d=2"
+    assert "percent-encoded already" in refusal({**FORM, "body": "a=${t}"}, t="a%20b")
+    encode = a_step("{type: data.encode, as: url}").component
+    encoded = encode.process(a_document("a b"), a_context()).document
+    assert sent_after(encoded, {**FORM, "body": "a=${$}"})["content"] == b"a=a%20b"
+
+
+WRITE = {"type": "file.write", "connection": "c"}
+
+
+@pytest.mark.parametrize("path", ["a/${t}/r.json", "a/${t}", "${t}.json", "a-${t}.json"])
+def test_a_value_adds_no_folder(path):
+    assert "would add a folder" in refusal({**WRITE, "path": path}, t="2027/001")
+
+
+def test_a_backslash_adds_no_folder_on_a_windows_share():
+    step = {**WRITE, "type": "smb.write", "path": "a/${t}.json"}
+    assert "would add a folder" in refusal(step, t="2027\\001")
+
+
+@pytest.mark.parametrize(
+    ("path", "text", "expected"),
+    [
+        ("${t}", "a/b", "a/b"),
+        ("${t}/r.json", "a/b", "a/b/r.json"),
+        ("${t}r.json", "a/", "a/r.json"),
+        ("${t}.done", "a/b.csv", "a/b.csv.done"),
+        ("old/${t}", "a/b.csv", "old/a/b.csv"),
+        ("a/${$raw(t)}/r", "b/c", "a/b/c/r"),
+        ('a/${$replace(t, "-", "/")}/r', "2027-01", "a/2027/01/r"),
+    ],
+)
+def test_a_computed_folder_or_path_is_kept(path, text, expected):
+    assert sent({**WRITE, "path": path}, t=text)["path"] == expected
+
+
+@pytest.mark.parametrize("delimiter", [",", ";", "\t"])
+@pytest.mark.parametrize("text", [*TEXTS, "Doe, J; R", '"a"', "-5"])
+def test_csv_keeps_text(text, delimiter):
+    template = 'a,b,c,d\n${t},"${t}",Dr. ${t} ${t},12\n'.replace(",", delimiter)
+    for content in contents(template, "text/csv", "csv", t=text):
+        rows = list(csv.reader(io.StringIO(content.decode(), newline=""), delimiter=delimiter))
+        assert rows[1:] == [[text, text, f"Dr. {text} {text}", "12"]]
+
+
+@pytest.mark.parametrize(
+    ("content", "text", "expected"),
+    [
+        ("${t},12\n", "=1+1,Doe", '"\'=1+1,Doe",12\n'),
+        ("name\n${t}\n", "=1+1", "name\n'=1+1\n"),
+        ("a,b\n${t}\n", "1,2\n3,4", "a,b\n1,2\n3,4\n"),
+        ("""${'"' & t & '"'},1""", "a,b", '"a,b",1'),
+        (""""${$replace(t, '"', '""')}",1""", 'a"', '"a""",1'),
+    ],
+)
+def test_csv_has_no_formula_and_keeps_the_authors_lines_and_quotes(content, text, expected):
+    step = {**WRITE, "path": "t.csv", "content": content}
+    assert sent(step, t=text)["content"].decode() == expected
+
+
+def test_hl7_keeps_text():
+    step = {**WRITE, "path": "a.hl7", "content": "MSH|^~\\&|A\rPID|${t}^J|${u}\r${rest}"}
+    content = sent(step, t="A|B^C\r", u="R&D", rest="NTE|1")["content"]
+    assert content == b"MSH|^~\\&|A\rPID|A\\F\\B\\S\\C\\X0D\\^J|R\\T\\D\rNTE|1"
+    assert "several components" in refusal(step, t="", u="Doe^J", rest="")
+
+
+@pytest.mark.parametrize("placeholder", ["${t}", """${$replace(t, "'", "''")}"""])
+def test_an_apostrophe_stays_in_its_odata_string(placeholder):
+    query = {"$filter": f"Name eq '{placeholder}' and contains(City,'{placeholder}')"}
+    path = sent({**POST, "path": f"/People('{placeholder}')", "query": query}, t="O'B")["path"]
+    assert unquote(path) == "/People('O''B')?$filter=Name eq 'O''B' and contains(City,'O''B')"
+
+
+def test_a_quote_ends_no_string_of_another_query_language():
+    assert "apostrophe" in refusal({**POST, "query": {"q": "name = '${t}'"}}, t="O'B")
+    query = {"q": r"""name = '${$replace(t, "'", "\\'")}'""", "filter": 'name eq "${t}"'}
+    path = sent({**POST, "query": query}, t="'\"")["path"]
+    assert unquote(path) == r"""/?q=name = '\'"'&filter=name eq "'\"" """.strip()

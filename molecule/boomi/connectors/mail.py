@@ -28,6 +28,7 @@ from molecule.boomi.translation import (
 
 _RECEIVE_HINT: Final = "use the `mail` trigger or `mail.fetch`"
 _CONTENT: Final = "${$as_text($)}"
+_HTML_CONTENT: Final = "${$raw($as_text($))}"
 
 
 def connection(component: Component, name: str) -> Connection:
@@ -92,9 +93,9 @@ def _legacy_send(call: Call) -> Result:
     body, name = call.setting("body"), call.setting("filename")
     data_type, body_type = options.get("dataContentType"), options.get("bodyContentType")
     if options.get("disposition") == "inline":
-        step["html" if data_type == "text/html" else "text"] = _CONTENT
+        step |= {"html": _HTML_CONTENT} if data_type == "text/html" else {"text": _CONTENT}
         return Result([step], call.values.state.parsed, keeps_count=True)
-    step["html" if body_type == "text/html" else "text"] = text(body)
+    step |= {"html": f"${{$raw({body})}}"} if body_type == "text/html" else {"text": text(body)}
     generated = '$millis() & ".dat"'
     name = generated if name == EMPTY else f"$or_default({name}, {generated})"
     step["attachments"] = [{"name": text(name), "media_type": literal(data_type or "text/plain")}]
@@ -113,7 +114,7 @@ def _send(call: Call) -> Result:
     if (content_type := call.setting("contentType")) != EMPTY:
         is_html = f'$contains($lowercase({content_type}), "html")'
         items = [
-            {"id": "html", **step, "when": is_html, "html": _CONTENT},
+            {"id": "html", **step, "when": is_html, "html": _HTML_CONTENT},
             step | {"when": f"$not({is_html})", "text": _CONTENT},
         ]
     return Result(items + call.no_output())

@@ -11,7 +11,7 @@ from molecule.component.spec import Field
 from molecule.component.writes import Writes, named_by
 from molecule.connector_base.file.connector import FileInfo, check_name
 from molecule.connector_base.file.path_style import PathStyle
-from molecule.expression.places import FILE_PATH, within
+from molecule.expression.places import within
 from molecule.model.document import Document
 from molecule.model.effect import Effect, WriteKind
 
@@ -35,7 +35,7 @@ class BaseDelete(CoreCapabilities):
     paths = PathStyle()
 
     def __init__(self, config: Config) -> None:
-        self._path = within(config.template("path"), FILE_PATH)
+        self._path = within(config.template("path"), self.paths.place)
         self._stamp = config.optional_template("stamp")
         self.writes = Writes(
             WriteKind.DELETE,

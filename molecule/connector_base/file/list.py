@@ -13,7 +13,7 @@ from molecule.component.spec import Field
 from molecule.connector_base.file.connector import FileInfo, check_name
 from molecule.connector_base.file.path_style import PathStyle
 from molecule.expression.expression import data_error
-from molecule.expression.places import FILE_PATH, within
+from molecule.expression.places import within
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import StepError
@@ -59,7 +59,7 @@ class BaseList(CoreCapabilities):
     paths = PathStyle()
 
     def __init__(self, config: Config) -> None:
-        self._path = within(config.template("path"), FILE_PATH)
+        self._path = within(config.template("path"), self.paths.place)
         self._pattern = config.template("pattern")
         self._by_age = config.text("order") == "age"
         self._rows = config.text("rows")

@@ -22,7 +22,7 @@ from molecule.component.writes import Writes
 from molecule.connector_base.file.connector import FileInfo, check_name
 from molecule.connector_base.file.path_style import PathStyle
 from molecule.expression.expression import data_error
-from molecule.expression.places import FILE_PATH, within
+from molecule.expression.places import within
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass, WriteKind
 from molecule.model.errors import StepError
@@ -52,8 +52,8 @@ class BaseMove(CoreCapabilities):
     path_field = "to"
 
     def __init__(self, config: Config) -> None:
-        self._path = within(config.template("path"), FILE_PATH)
-        self._to = within(config.template("to"), FILE_PATH)
+        self._path = within(config.template("path"), self.paths.place)
+        self._to = within(config.template("to"), self.paths.place)
         self.replaces = config.text("if_exists") == "replace"
         # Without `replace`, the second move to a path fails anyway.
         self.checks_same_path = self.replaces and fails_on_same_path(config)

@@ -30,7 +30,7 @@ from molecule.connector_base.file.path_style import PathStyle
 from molecule.data.lists.list_builder import ListBuilder
 from molecule.data.rows.row_batches import Rows
 from molecule.expression.expression import data_error
-from molecule.expression.places import FILE_PATH, within
+from molecule.expression.places import within
 from molecule.formats.compression.zip_archives import MEMBERS, members_pattern
 from molecule.formats.layouts import read_layout
 from molecule.formats.reading import failed_record, read_all, record_facts
@@ -107,7 +107,7 @@ class BaseRead(CoreCapabilities):
     _locates_rows = _outputs_unread = False
 
     def __init__(self, config: Config) -> None:
-        self._path = within(config.template("path"), FILE_PATH)
+        self._path = within(config.template("path"), self.paths.place)
         self._format = config.text("format")
         self._charset = config.text("charset")
         self._compression = config.text("compression")

@@ -19,7 +19,7 @@ from molecule.component.spec import Field
 from molecule.component.writes import Writes, named_by
 from molecule.connector_base.file.connector import check_name
 from molecule.connector_base.file.path_style import PathStyle
-from molecule.expression.places import FILE_PATH, as_content, within
+from molecule.expression.places import as_content, within
 from molecule.formats import writing
 from molecule.formats.layouts import read_layout
 from molecule.formats.records import CHARSETS, FORMATS
@@ -33,6 +33,8 @@ _MEDIA_TYPES: Final = {
     **dict.fromkeys(("xml", "xhtml", "svg"), "application/xml"),
     **dict.fromkeys(("json", "jsonl"), "application/json"),
     **dict.fromkeys(("html", "htm"), "text/html"),
+    **dict.fromkeys(("csv", "tsv"), "text/csv"),
+    "hl7": "x-application/hl7-v2+er7",
 }
 ACROSS_FAILOVER: Final = (
     "The file is written again and renamed into place, with the same result. Unless `if_exists` "
@@ -71,7 +73,7 @@ class BaseWrite(CoreCapabilities):
     """Whether a repeated write can tell its own file from one that existed before."""
 
     def __init__(self, config: Config) -> None:
-        self._path = within(config.template("path"), FILE_PATH)
+        self._path = within(config.template("path"), self.paths.place)
         self._content = config.optional_template("content")
         self._format = config.text("format")
         self._charset = config.text("charset")

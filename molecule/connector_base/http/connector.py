@@ -205,6 +205,9 @@ class Http:
         self._ca_file = settings.optional_text("ca") or settings.optional_text("ca_file")
         self._headers = dict(settings.text_map("headers"))
         check_headers(self._headers)
+        self.content_type = {name.lower(): one for name, one in self._headers.items()}.get(
+            "content-type", ""
+        )
         self._query: Mapping[str, str] = {}
         self._failed_logins: FailedLoginHeaders | None = None
         self._credential_reference = settings.optional_text("credential")

@@ -12,7 +12,8 @@ from molecule.connector_base.http.header_checks import check_headers
 from molecule.connector_base.http.parameters import joined_values, query_pairs
 from molecule.expression.expression import Expression, data_error
 from molecule.expression.names import Names
-from molecule.expression.places import ENCODED_URL, HEADER, URL_PATH, within
+from molecule.expression.places import ENCODED_URL, HEADER, QUERY, URL_PATH, within
+from molecule.formats.http.body_encoding import shared_type
 from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig
 
@@ -37,6 +38,7 @@ class HttpSender(Protocol):
     """The part of `Http` that is needed by the modules that the connector itself imports."""
 
     base_url: str
+    content_type: str
     response_bytes_max: int
     treat_503_as_definite: bool
     sends_password: bool
@@ -63,7 +65,7 @@ class RequestHead:
     def __init__(self, config: Config, *, encodes_path: bool = True) -> None:
         self._encodes_path = encodes_path
         self._path = within(config.template("path"), URL_PATH if encodes_path else ENCODED_URL)
-        self._query = config.template("query")
+        self._query = within(config.template("query"), QUERY)
         self._headers = within(config.template("headers"), HEADER)
         # Without expressions, the first valid result holds for every document.
         self._fixed_query: list[tuple[str, str]] | None = None
@@ -91,6 +93,17 @@ class RequestHead:
         if self._headers.fixed:
             self._fixed_headers = dict(headers)
         return headers
+
+    def with_connection_type(self, request: Request, client: HttpSender) -> Request:
+        """Give a body the connection's `Content-Type`, unless the step has its own."""
+        body, shape = request.body, self._headers.shape
+        if not client.content_type or body.get("content") is None or not isinstance(shape, dict):
+            return request
+        if "content-type" in map(str.lower, shape):
+            return request
+        content_type = shared_type(body["headers"]["Content-Type"], client.content_type)
+        headers = {**body["headers"], "Content-Type": content_type}
+        return Request(request.target, {**body, "headers": headers})
 
 
 def with_query(path: str, query: Mapping[str, str] | Sequence[tuple[str, str]]) -> str:

@@ -489,6 +489,7 @@ class BasePaginate(CoreCapabilities, NormalizesRequests):
     async def _fetch_page(
         self, client: HttpSender, request: Request, call: CallContext
     ) -> body_errors.RawResponse:
+        request = self._head.with_connection_type(request, client)
         status, headers, content = await client.send(request.body, call)
         if status not in range(200, 300):
             raise client_status_error(client, request, status, headers, content)

@@ -243,6 +243,7 @@ class HttpRequest(CoreCapabilities, standard=True):
 
     async def perform(self, client: Http, request: Request, call: CallContext) -> Reply:
         """Return the body or the whole response, as `response` says."""
+        request = self._head.with_connection_type(request, client)
         if self._items is not None:
             send = partial(self._send_bulk, self._items, client)
             return await throttled_items.settle(self._items, send, request, call)

@@ -11,7 +11,7 @@ from molecule import sdk
 from molecule.connectors.mail import mime
 from molecule.connectors.mail.connector import Envelope, Mail
 from molecule.connectors.mail.mime import Attachment, OutgoingMail, check_addresses
-from molecule.sdk.messaging import ADDRESSES, as_content, with_bytes, within
+from molecule.sdk.messaging import ADDRESSES, HTML_BODY, PLAIN, with_bytes, within
 
 _RECIPIENTS_MAX: Final = 100
 """The number of recipients that RFC 5321 requires every server to accept."""
@@ -121,10 +121,11 @@ class MailSend(sdk.Capabilities, sdk.NormalizesRequests, standard=True):
         self._address_templates = {
             name: within(config.template(name), ADDRESSES) for name in _ADDRESS_FIELDS
         }
-        self._subject = config.template("subject")
-        self._text = config.optional_template("text")
+        self._subject = within(config.template("subject"), PLAIN)
+        text = config.optional_template("text")
+        self._text = text and within(text, PLAIN)
         html = config.optional_template("html")
-        self._html = html and as_content(html, "text/html")
+        self._html = html and within(html, HTML_BODY)
         self._attachments = config.template("attachments")
         self._in_reply_to = config.template("in_reply_to")
         self._recipients_max = config.integer("recipients_max")

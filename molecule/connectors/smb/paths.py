@@ -4,7 +4,7 @@ import re
 from typing import Final
 
 from molecule.sdk import data_error
-from molecule.sdk.files import PathStyle
+from molecule.sdk.files import WINDOWS_PATH, PathStyle
 
 _INVALID: Final = re.compile(r'[<>:"|?*\x00-\x1f\ud800-\udfff]|[. ](?:/|$)')
 """Servers accept some of these names. A colon, for example, writes to a hidden data stream."""
@@ -12,6 +12,8 @@ _INVALID: Final = re.compile(r'[<>:"|?*\x00-\x1f\ud800-\udfff]|[. ](?:/|$)')
 
 class WindowsPaths(PathStyle):
     """Paths that use either slash, and whose case does not matter."""
+
+    place = WINDOWS_PATH
 
     def normalize(self, path: str) -> str:
         """Return `path` with forward slashes. Raises a data error if Windows forbids it."""

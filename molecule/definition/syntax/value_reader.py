@@ -27,6 +27,7 @@ from molecule.definition.syntax.safe_yaml import YamlNode
 from molecule.expression.engine import Engine
 from molecule.expression.errors import ExpressionError
 from molecule.expression.expression import Expression, Expressions, compile_one, nested
+from molecule.expression.places import as_written
 from molecule.expression.template import Template, compile_template
 from molecule.formats.schemas.json_schema import Schema, refusing_formulas
 from molecule.formats.xml import schema as xml_schema
@@ -427,7 +428,7 @@ class ValueReader:
             self._report_template_errors(node, where, name)
             return None
         misread_conversions.refuse_in_template(template, node, where, self.findings)
-        return template
+        return as_written(template)
 
     def _report_template_errors(self, node: YamlNode, where: str, name: str) -> None:
         """Record one error for each string under `node` that is an invalid template."""

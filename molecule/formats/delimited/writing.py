@@ -2,31 +2,25 @@
 
 import csv
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from itertools import repeat
 from typing import Any, Final
 
 from molecule.data.rows.columns import Column, Kind
 from molecule.data.rows.row_batches import Rows
 from molecule.expression.expression import data_error
+from molecule.expression.syntaxes.delimited import (
+    FORMULAS,
+    SEPARATORS,
+    has_inner_start,
+    without_formulas,
+)
 from molecule.formats.delimited.layout import CsvLayout
 from molecule.formats.delimited.typed_values import FieldTypes
 
 _CRLF: Final = "\r\n"
 _ARROW_ROWS_MIN: Final = 128
 """Fewer rows do not repay the fixed cost of Arrow's calls."""
-_FORMULAS: Final[Mapping[str, re.Pattern[str]]] = {
-    "default": re.compile(
-        r"[\t\r\n]*(?:=|(?![-+][0-9 ()./-]+\Z|[-+][0-9.,]+[eE][-+]?[0-9]+\Z)[-+@].*?"
-        # A call, a link, an operator or a reference to cells.
-        r"(?:[(|!]|[&+*^=<>][ $]*[\w\"]|\b[A-Za-z]{1,3}(?:\$?[0-9]+|:\$?[A-Za-z]{1,3})\b))",
-        re.DOTALL,
-    ),
-    "strict": re.compile(r"(?![-+][0-9]+(?:[.,][0-9]+)*\Z)(?:[\t\r\n]| *[-+=@])"),
-}
-"""The start of a field that needs escaping, for each value of `layout.escape_formulas`."""
-_SEPARATORS: Final = ",;\t"
-"""A spreadsheet splits a line at the one that its locale uses, whatever the file's delimiter is."""
 _MAY_START_FORMULA: Final = re.compile(r"\0[-+=@ \t\r\n]")
 _FORMULA_STARTS: Final = frozenset(map(str.encode, "-+=@ \t\r\n"))
 _BLANK_STARTS: Final = frozenset({b"", b" ", b"\t", b"\x1a"})
@@ -58,11 +52,11 @@ def format_csv(names: Sequence[str], rows: list[Any], layout: CsvLayout) -> str:
         )
         for quoting in (csv.QUOTE_MINIMAL, csv.QUOTE_ALL)
     )
-    types, formula = FieldTypes(layout), _FORMULAS.get(layout.escape_formulas)
+    types, formula = FieldTypes(layout), FORMULAS.get(layout.escape_formulas)
 
     def write_row(fields: Sequence[str]) -> None:
         if formula is not None:
-            fields = _as_text(fields, formula, layout)
+            fields = without_formulas(fields, formula, layout.delimiter or ",")
         # Without quotes, a row of blank fields would be skipped when reading.
         is_blank = not any(text.strip(" \t\x1a") for text in fields)
         (quoting_all if is_blank else minimal).writerow(fields)
@@ -104,7 +98,7 @@ def _with_arrow(columns: Sequence[Column], layout: CsvLayout) -> str | None:
 
     types, delimiter, arrays = FieldTypes(layout), layout.delimiter or ",", []
     marks = [mark.encode() for mark in f"{delimiter}{layout.quote}{_CRLF}"]
-    inner_starts = [f"{one}{sign}".encode() for one in _SEPARATORS for sign in "-+=@"]
+    inner_starts = [f"{one}{sign}".encode() for one in SEPARATORS for sign in "-+=@"]
     has_content = False
     for column in columns:
         if column.is_arrow and column.kind is not Kind.ANY:
@@ -143,10 +137,10 @@ def _texts(column: Column, types: FieldTypes) -> list[str]:
 
 def _escaped(texts: list[str], layout: CsvLayout) -> list[str]:
     joined, quote = "\0" + "\0".join(texts), layout.quote
-    if (formula := _FORMULAS.get(layout.escape_formulas)) and (
-        _MAY_START_FORMULA.search(joined) or _has_inner_start(joined, layout)
+    if (formula := FORMULAS.get(layout.escape_formulas)) and (
+        _MAY_START_FORMULA.search(joined) or has_inner_start(joined, layout.delimiter or ",")
     ):
-        texts = _as_text(texts, formula, layout)
+        texts = without_formulas(texts, formula, layout.delimiter or ",")
         joined = "".join(texts)
     marks = f"{layout.delimiter or ','}{quote}{_CRLF}"
     if not any(mark in joined for mark in marks):
@@ -156,28 +150,6 @@ def _escaped(texts: list[str], layout: CsvLayout) -> list[str]:
         f"{quote}{text.replace(quote, quote * 2)}{quote}" if has_mark(text) else text
         for text in texts
     ]
-
-
-def _as_text(texts: Sequence[str], formula: re.Pattern[str], layout: CsvLayout) -> list[str]:
-    """Put an apostrophe before each formula, also one that follows another locale's separator."""
-
-    def inner(match: re.Match[str]) -> str:
-        return f"{match[0][0]}'{match[0][1:]}" if _FORMULAS["default"].match(match[1]) else match[0]
-
-    marked = [f"'{text}" if formula.match(text) else text for text in texts]
-    if not _has_inner_start("".join(texts), layout):
-        return marked
-    for separator in _SEPARATORS.replace(layout.delimiter or ",", ""):
-        pattern = re.compile(f"{separator}([-+=@][^{separator}]+)")
-        marked = [pattern.sub(inner, text) for text in marked]
-    return marked
-
-
-def _has_inner_start(text: str, layout: CsvLayout) -> bool:
-    return any(
-        one in text and one != (layout.delimiter or ",") and re.search(f"{one}[-+=@]", text)
-        for one in _SEPARATORS
-    )
 
 
 def _field(value: Any, name: str, types: FieldTypes, layout: CsvLayout) -> str:

@@ -156,6 +156,26 @@ def holds_structure(declared: ContentType) -> bool:
     )
 
 
+def shared_type(default: str, declared: str) -> str:
+    """Return the type to send for a body that was encoded without its connection's type.
+
+    Raises `StepError` if that type needs another encoding.
+    """
+    own, shared = ContentType.parse(default), ContentType.parse(declared)
+    if shared.is_json and not own.is_json:
+        return default  # A JSON API can take an upload.
+    is_same = own.media_type == shared.media_type or (own.is_json and shared.is_json)
+    is_text = not own.is_json and shared.media_type not in (_FORM, _MULTIPART, "text/csv")
+    if (is_same or is_text) and (shared.charset or "utf-8") == (own.charset or "utf-8"):
+        return (
+            declared if shared.charset or not own.charset else f"{declared}; charset={own.charset}"
+        )
+    raise _body_error(
+        f"the connection's Content-Type does not encode it; add `Content-Type: {declared}` to the "
+        "step's `headers`"
+    )
+
+
 def is_json_text(text: str) -> bool:
     """Return whether a string holds a JSON value."""
     try:

@@ -11,6 +11,7 @@ from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import data_error
+from molecule.expression.places import PLAIN, within
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
@@ -55,7 +56,8 @@ class Raise(CoreCapabilities, standard=True):
 
     def __init__(self, config: Config) -> None:
         self._code = config.optional_text("code")
-        self._message = config.optional_template("message")
+        message = config.optional_template("message")
+        self._message = message and within(message, PLAIN)
         if self._code is not None and not _CODE.fullmatch(self._code):
             raise InvalidConfig(
                 f"code: {self._code!r} must start with a letter and have at most 64 letters, "

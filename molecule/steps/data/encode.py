@@ -86,7 +86,12 @@ class DataEncode(CoreCapabilities, standard=True):
         if self._as in _BYTE_ENCODERS:
             content = written_content(document, self._from)
             if not isinstance(content, Stored):
-                return emit_result(document, self._encode(content))
+                encoded = self._encode(content)
+                result_document = emit_result(document, encoded).document
+                if self._as == "url":  # The type keeps a template from encoding the text again.
+                    types = own_types(encoded, ESCAPED_TEXT)
+                    result_document = replace(result_document, types=types)
+                return Emit(None, result_document)
             result = gathered(self._encode_all(chunks_of(content, context)), content, context)
             return emit_result(document, result if isinstance(result, Stored) else result.decode())
         text = input_text(document, self._from)

@@ -8,6 +8,7 @@ from molecule.component.field_changes import FieldChanges
 from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
+from molecule.expression.places import PLAIN, within
 from molecule.model.document import Document
 
 
@@ -44,7 +45,7 @@ class Log(CoreCapabilities, standard=True):
     field_changes = FieldChanges()
 
     def __init__(self, config: Config) -> None:
-        self._message = config.template("message")
+        self._message = within(config.template("message"), PLAIN)
         level = config.text("level")
         self._prefix = "" if level == "info" else f"{level}: "
 

@@ -8,6 +8,7 @@ from molecule.component.purposes import Purpose
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import data_error
+from molecule.expression.places import PLAIN, within
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 
@@ -81,8 +82,9 @@ class Notify(CoreCapabilities, standard=True):
     def __init__(self, config: Config) -> None:
         self._route = config.text("route")
         self._severity = config.text("severity")
-        self._title = config.template("title")
-        self._text = config.optional_template("text")
+        self._title = within(config.template("title"), PLAIN)
+        text = config.optional_template("text")
+        self._text = text and within(text, PLAIN)
         self._labels = config.expressions("labels")
 
     def prepare(self, document: Document, context: StepContext) -> Request:

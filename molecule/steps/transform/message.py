@@ -9,7 +9,7 @@ from molecule.component.data_flow import DataFlow, Extent, Records
 from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
-from molecule.expression.places import as_content, is_markup_type
+from molecule.expression.places import as_content, is_markup_type, is_written_as_markup
 from molecule.expression.template import typed_content
 from molecule.model.document import Document
 from molecule.model.types.field_types import ESCAPED_TEXT, own_types
@@ -28,7 +28,8 @@ from molecule.model.types.field_types import ESCAPED_TEXT, own_types
             ),
             "media_type": Field.text(
                 "Media type of the new value. Default: `text/plain` for a string, "
-                "otherwise `application/json`. XML, HTML and JSON escape a string's values.",
+                "otherwise `application/json`. It also decides how a string's values "
+                "are escaped.",
                 required=False,
             ),
         },
@@ -53,8 +54,11 @@ class Message(CoreCapabilities, standard=True):
 
     def __init__(self, config: Config) -> None:
         self._media_type = config.optional_text("media_type")
-        self._value = as_content(config.template("value"), self._media_type or "text/plain")
-        self._is_markup = is_markup_type(self._media_type or "text/plain")
+        self._value = as_content(config.template("value"), self._media_type or "")
+        literal = self._value.shape if isinstance(self._value.shape, str) else ""
+        self._is_markup = (
+            is_markup_type(self._media_type) if self._media_type else is_written_as_markup(literal)
+        )
 
     def process(self, document: Document, context: StepContext) -> Emit:
         """Emit the document with its new value."""

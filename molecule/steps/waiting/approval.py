@@ -15,6 +15,7 @@ from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import data_error
+from molecule.expression.places import PLAIN, within
 from molecule.model.codec import lossless_json
 from molecule.model.document import Document
 from molecule.model.encoding.key_sets import digest
@@ -149,7 +150,8 @@ class Approval(CoreCapabilities, standard=True):
         on_timeout = config.text("on_timeout")
         self._on_timeout = "" if on_timeout == _FAIL else on_timeout
         self._notify = config.optional_text("notify") or ""
-        self._question = config.optional_template("question")
+        question = config.optional_template("question")
+        self._question = question and within(question, PLAIN)
         self._notify_values = config.texts("notify_values")
         if self._notify_values and not self._notify:
             raise InvalidConfig("notify_values: requires a route, as in `notify: managers`")

@@ -249,7 +249,8 @@ def test_a_stored_version_is_held_if_its_hash_of_xml_would_change(settings, is_k
     ("steps", "is_held"),
     [
         ("{id: m, type: message, value: '<a>${a}</a>', media_type: text/xml}", True),
-        ("{id: m, type: message, value: '<a>${a}</a>'}", False),
+        ("{id: m, type: message, value: {b: '<a>${a}</a>'}}", True),
+        ("{id: m, type: message, value: 'a ${a}'}", False),
         ("{id: m, type: combine, format: csv}, {id: h, type: data.hash}", True),
         ("{id: m, type: combine, format: csv}", False),
     ],

@@ -56,7 +56,7 @@ async def test_text_that_is_chosen_instead_of_markup_is_escaped(placeholder):
 @pytest.mark.parametrize(
     ("placeholder", "step"),
     [
-        ("$", ROW),
+        ("$", {**ROW, "media_type": "text/plain"}),
         ("row", {"type": "map", "to": {"row": '"<n>" & name & "</n>"'}}),
         ("row", {"type": "map", "to": {"row": "$xml(name)"}}),
     ],

@@ -1,0 +1,1 @@
+"""The syntaxes that a template's values are encoded for. `places` selects and applies them."""
