@@ -305,6 +305,7 @@ class MockHttpClient:
 
     response_bytes_max = 8 * 1024 * 1024
     treat_503_as_definite = False
+    content_type = ""
     refused_if = None
     sends_password = False
     skips_probes = True

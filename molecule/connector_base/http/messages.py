@@ -97,11 +97,12 @@ class RequestHead:
     def with_connection_type(self, request: Request, client: HttpSender) -> Request:
         """Give a body the connection's `Content-Type`, unless the step has its own."""
         body, shape = request.body, self._headers.shape
-        if not client.content_type or body.get("content") is None or not isinstance(shape, dict):
+        default = body["headers"].get("Content-Type")
+        if not (default and client.content_type and isinstance(shape, dict)):
             return request
         if "content-type" in map(str.lower, shape):
             return request
-        content_type = shared_type(body["headers"]["Content-Type"], client.content_type)
+        content_type = shared_type(default, client.content_type)
         headers = {**body["headers"], "Content-Type": content_type}
         return Request(request.target, {**body, "headers": headers})
 

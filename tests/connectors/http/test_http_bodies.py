@@ -42,6 +42,7 @@ async def api():
 
     async def respond(request):
         form = await request.post()
+        state.sent = request.headers.get("Content-Type"), request.content_length
         state.length = request.content_length
         state.forms.append([(name, describe(value)) for name, value in form.items()])
         return state.response()
@@ -59,6 +60,7 @@ async def api():
     await web.TCPSite(runner, "127.0.0.1", 0).start()
     url = f"http://127.0.0.1:{runner.addresses[0][1]}"
     state.client = testing.make_client("http", f"{{base_url: '{url}', response_bytes_max: 5000}}")
+    state.url = url
     await state.client.open()
     yield state
     await state.client.close()
@@ -121,6 +123,32 @@ def test_a_body_that_does_not_fit_its_type_is_a_data_error(content_type, value, 
     with pytest.raises(StepError, match=message) as raised:
         prepared(post(content_type), value)
     assert raised.value.error_class is ErrorClass.DATA
+
+
+@pytest.mark.parametrize(
+    ("shared", "fields", "expected"),
+    [
+        ("text/xml", {"body": "<a>${t}</a>"}, ("text/xml; charset=utf-8", len("<a>&amp;</a>"))),
+        ("application/vnd.api+json", {}, ("application/vnd.api+json", len('{"t":"&"}'))),
+        ("application/json", {"body": "${t}"}, ("text/plain; charset=utf-8", 1)),
+        ("text/xml", {"content_type": "application/json"}, ("application/json", len('{"t":"&"}'))),
+        (FORM, {"body": "a=${t}"}, None),
+        ("text/xml", {}, None),
+    ],
+)
+async def test_a_body_has_the_content_type_of_its_connection(api, shared, fields, expected):
+    settings = json.dumps({"base_url": api.url, "headers": {"Content-Type": shared}})
+    client = testing.make_client("http", settings)
+    await client.open()
+    try:
+        if expected:
+            await testing.run_operation(client, post(**fields), {"t": "&"})
+        else:
+            with pytest.raises(StepError, match=f"add `Content-Type: {shared}`"):
+                await testing.run_operation(client, post(**fields), {"t": "&"})
+    finally:
+        await client.close()
+    assert getattr(api, "sent", None) == expected
 
 
 async def test_a_server_reads_the_fields_and_files_of_a_multipart_body(api):

@@ -72,7 +72,7 @@ async def test_a_delete_that_finds_nothing_is_done_only_where_it_may_have_happen
     request = step.prepare(a_document({}), a_context())
 
     class Target:
-        treat_503_as_definite, refused_if = False, None
+        treat_503_as_definite, refused_if, content_type = False, None, ""
         response_bytes_max = 1000
 
         async def send(self, *_: Any) -> tuple[int, dict[str, str], bytes]:
