@@ -212,6 +212,7 @@ class _Addresses(_Quoting):
 
 
 PLAIN: Final = Place()
+"""Text that is never escaped, even if it has tags."""
 URL_PATH: Final[Place] = UrlPath(encodes=True)
 ENCODED_URL: Final[Place] = UrlPath(encodes=False)
 """A URL, or a path whose values are already percent-encoded."""
@@ -219,6 +220,7 @@ QUERY: Final[Place] = _Query()
 """The values of query parameters, which are percent-encoded later."""
 FILE_PATH: Final[Place] = FilePath()
 WINDOWS_PATH: Final[Place] = FilePath(("/", "\\"))
+"""A file's path with either slash."""
 HTML_BODY: Final[Place] = _HtmlBody(is_html=True)
 """HTML that a person reads, even if the template is only one placeholder."""
 HTML: Final[Place] = _Markup(is_html=True)

@@ -136,21 +136,35 @@ def check_addresses(value: Any, name: str) -> tuple[Address, ...]:
     texts = [value] if isinstance(value, str) else value
     if not isinstance(texts, list) or not all(isinstance(text, str) for text in texts):
         raise data_error(f"{name}: must be an address or a list of addresses", field=name)
+    texts = list(map(_with_plain_spaces, texts))
     if not all(is_one_line(text) for text in texts):
         raise data_error(f"{name}: must be a single line of text", field=name)
     parsed = []
     for source, display_name, address in chain.from_iterable(map(_split_addresses, texts)):
         try:
-            candidate = Address(display_name, addr_spec=address)
+            candidate = Address(display_name, addr_spec=_with_ascii_domain(address))
         except MessageError, ValueError, IndexError:
             candidate = Address()
-        if not (candidate.username and candidate.domain) or not address.isascii():
-            raise data_error(
-                f"{name}: {(display_name or address or source)!r} is not a valid email address",
-                field=name,
-            )
+        if not (candidate.username and candidate.domain) or not candidate.addr_spec.isascii():
+            shown = address if "@" in address else display_name or address or source
+            raise data_error(f"{name}: {shown!r} is not a valid email address", field=name)
         parsed.append(candidate)
     return tuple(parsed)
+
+
+def _with_plain_spaces(text: str) -> str:
+    """Replace tabs, and drop the line break that ends a cell or a block of YAML."""
+    return text.replace("\t", " ").strip("\r\n")
+
+
+def _with_ascii_domain(address: str) -> str:
+    if address.isascii():
+        return address
+    # Unlike Python's `idna` codec, it keeps `straße` and `strasse` apart.
+    from yarl import URL
+
+    user, _, domain = address.rpartition("@")
+    return f"{user}@{URL.build(scheme='smtp', host=domain).raw_host}"
 
 
 def _split_addresses(text: str) -> list[tuple[str, str, str]]:
@@ -181,7 +195,7 @@ def compose(outgoing: OutgoingMail) -> bytes:
         "To": outgoing.to,
         "Cc": outgoing.cc,
         "Reply-To": outgoing.reply_to,
-        "Subject": outgoing.subject,
+        "Subject": _with_plain_spaces(outgoing.subject),
         "In-Reply-To": outgoing.in_reply_to,
         "References": outgoing.in_reply_to,
     }

@@ -101,6 +101,14 @@ def test_invalid_mail_fields_are_refused(more: str, what: str) -> None:
     assert what in refused(more).message
 
 
+def test_an_international_domain_a_tab_and_a_final_line_break_are_accepted() -> None:
+    head = SEND.replace("subject: s", 'subject: "a\\tb\\n"')
+    body = prepared(value={"who": "A\tB\xa0C <b@straße.example>"}, head=head)
+    assert body["recipients"] == ["b@xn--strae-oqa.example"]
+    assert parse(body["content"])["subject"] == "a b"
+    assert "'ü@example.com' is not" in refused(value={"who": "A <ü@example.com>"}).message
+
+
 def test_a_subject_of_several_lines_is_refused() -> None:
     head = SEND.replace("subject: s", "subject: '${who}'").replace(
         "to: '${who}'", "to: a@b.example"
