@@ -22,6 +22,7 @@ from molecule.boomi.translation import (
 from molecule.boomi.values import FUNCTIONS
 from molecule.component.registry import discover
 from molecule.definition import package
+from molecule.definition.resources import forwarded_rows
 from molecule.definition.syntax import keywords
 from molecule.definition.syntax.warning_codes import WarningCode
 
@@ -93,7 +94,9 @@ def _accept_repeats(
 ) -> None:
     """Accept each risk that Boomi has too, such as a write for which the export names no key."""
     files = {path: text.encode() for path, text in translation.files.items()}
-    for refusal in dict.fromkeys(package.read(files, discover(extensions=False)).refusals()):
+    read = package.read(files, discover(extensions=False))
+    uses = {str(name): forwarded_rows.of_process(one) for name, one in read.definitions.items()}
+    for refusal in dict.fromkeys((*read.refusals(), *forwarded_rows.refusals(uses))):
         if not refusal.code:
             continue
         name, process = processes[refusal.file]

@@ -83,6 +83,8 @@ class Writes:
     """True if a statement of an `UNKNOWN` kind evidently replaces stored values."""
     adds_nothing: bool = False
     """True if a later run may make the same write again, although a request is not resent."""
+    is_queued: bool = False
+    """True if a queue or a broker keeps the message for receivers that handle it later."""
 
 
 APPENDS: Final = Writes(WriteKind.APPEND)
@@ -110,7 +112,7 @@ def declared_by(operation: object) -> Writes:
 
 def sends_in_order(key: object, *destination: object) -> Writes:
     """Return the declaration of a message with an optional ordering key."""
-    return Writes(WriteKind.SEND, ordering_key=key, ordered_within=destination)
+    return Writes(WriteKind.SEND, ordering_key=key, ordered_within=destination, is_queued=True)
 
 
 def named_by(field: str, *, is_whole: bool = True) -> Callable[[Request], Iterable[WrittenRecord]]:

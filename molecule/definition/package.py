@@ -36,7 +36,7 @@ from molecule.definition.process.parser import parse_process
 from molecule.definition.process.subprocess_calls import ProcessIndex
 from molecule.definition.resources import (
     connection_fit,
-    dispatched_marks,
+    forwarded_rows,
     key_tables,
     route_checks,
     shared_tables,
@@ -429,8 +429,8 @@ class _Builder:
             self.findings += shared_keys.between(keys, keys)
             writes = {record.process: record.table_writes for record in increment.records.values()}
             self.findings += shared_tables.refusals(writes, writes)
-            tables = {record.process: record.table_uses for record in increment.records.values()}
-            self.findings += dispatched_marks.refusals(tables)
+            rows = {record.process: record.row_uses for record in increment.records.values()}
+            self.findings += forwarded_rows.refusals(rows)
         if self.deployed is None and not increment.is_partial:
             self._check_repository(environment, increment.records)
         return tuple(versions[name] for name in sorted(versions))

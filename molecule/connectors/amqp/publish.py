@@ -98,7 +98,7 @@ _STRING_PROPERTIES: Final = {
 class AmqpPublish(sdk.Capabilities, standard=True):
     """Publishes a message. Its effect is `once`, because the broker does not deduplicate."""
 
-    writes = sdk.Writes(sdk.WriteKind.SEND)
+    writes = sdk.Writes(sdk.WriteKind.SEND, is_queued=True)
     effect = sdk.Effect.ONCE
     default_output = "keep"
 

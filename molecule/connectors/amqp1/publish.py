@@ -115,7 +115,7 @@ _PROPERTIES: Final = ("subject", "correlation_id", "reply_to", "group_id")
 class Amqp1Publish(sdk.Capabilities, standard=True):
     """Publishes a message. Its effect is `once`, because brokers do not deduplicate by default."""
 
-    writes = sdk.Writes(sdk.WriteKind.SEND)
+    writes = sdk.Writes(sdk.WriteKind.SEND, is_queued=True)
     effect = sdk.Effect.ONCE
     default_output = "keep"
 

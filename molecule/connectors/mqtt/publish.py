@@ -71,7 +71,7 @@ _TOPIC_BYTES_MAX: Final = 65_535
 class MqttPublish(sdk.Capabilities, standard=True):
     """Publishes a message. Its effect is `once`, because the broker does not deduplicate."""
 
-    writes = sdk.Writes(sdk.WriteKind.SEND)
+    writes = sdk.Writes(sdk.WriteKind.SEND, is_queued=True)
     effect = sdk.Effect.ONCE
     default_output = "keep"
 

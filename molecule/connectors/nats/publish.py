@@ -66,7 +66,7 @@ _ID: Final = "Nats-Msg-Id"
 class NatsPublish(sdk.Capabilities, standard=True):
     """Publishes a message and outputs its stream and sequence number."""
 
-    writes = sdk.Writes(sdk.WriteKind.SEND)
+    writes = sdk.Writes(sdk.WriteKind.SEND, is_queued=True)
     effect = sdk.Effect.ONCE
     default_output = "keep"
 

@@ -97,7 +97,7 @@ _ADD_ONCE: Final = """
 class RedisPublish(sdk.Capabilities, standard=True):
     """Publishes a message and outputs the stream and entry ID, or the subscriber count."""
 
-    writes = sdk.Writes(sdk.WriteKind.SEND)
+    writes = sdk.Writes(sdk.WriteKind.SEND, is_queued=True)
     default_output = "keep"
 
     def __init__(self, config: sdk.Config) -> None:

@@ -12,7 +12,7 @@ import orjson
 
 from molecule.definition.analysis.record_safety import key_names, shared_keys
 from molecule.definition.process.model import ProcessDefinition
-from molecule.definition.resources import dispatched_marks, shared_tables
+from molecule.definition.resources import forwarded_rows, shared_tables
 from molecule.definition.resources.build_results import Environment
 from molecule.model.errors import Finding
 
@@ -37,7 +37,7 @@ class BuildRecord:
     table_writes: Sequence[shared_tables.TableWrite] = ()
     name_uses: Sequence[key_names.NameUse] = ()
     key_uses: Sequence[shared_keys.KeyUse] = ()
-    table_uses: Sequence[dispatched_marks.TableUse] = ()
+    row_uses: Sequence[forwarded_rows.RowUse] = ()
     digest: str = ""
 
     @classmethod
@@ -58,7 +58,7 @@ class BuildRecord:
             warnings,
             name_uses=key_names.of_process(definition),
             key_uses=shared_keys.of_process(definition),
-            table_uses=dispatched_marks.of_process(definition),
+            row_uses=forwarded_rows.of_process(definition),
         )
 
 
@@ -129,7 +129,7 @@ def decode(encoded: bytes) -> dict[str, BuildRecord]:
         fields["table_writes"] = [shared_tables.TableWrite(*one) for one in fields["table_writes"]]
         fields["name_uses"] = [key_names.NameUse(*one) for one in fields["name_uses"]]
         fields["key_uses"] = [shared_keys.KeyUse(*one) for one in fields["key_uses"]]
-        fields["table_uses"] = [dispatched_marks.TableUse(*one) for one in fields["table_uses"]]
+        fields["row_uses"] = [forwarded_rows.RowUse(*one) for one in fields["row_uses"]]
         records[file] = BuildRecord(**fields)
     return records
 

@@ -85,7 +85,7 @@ def find(
     # A view or an API does not show which write reaches the rows.
     choices = (
         *(one for one in candidates if share_table(read, one)),
-        *(one for one in candidates if one is writes[-1] and _sets_flag(lineage, one)),
+        *(one for one in candidates if one is writes[-1] and sets_flag(lineage, one)),
         *(one for one in candidates if any(x.connection != read.connection for x in sent(one))),
     )
     mark = next(iter(choices), None)
@@ -134,7 +134,7 @@ def _may_change(write: StepNode, read: StepNode, mark: StepNode) -> bool:
     return not is_known or share_table(write, read) or share_table(write, mark)
 
 
-def _sets_flag(lineage: Lineage, write: StepNode) -> bool:
+def sets_flag(lineage: Lineage, write: StepNode) -> bool:
     """Return whether a write takes nothing but its key from the row, unlike a further copy."""
     used, has_key = _fields(lineage.of_result(write)), write.record_key or write.writes.key_sources
     is_key = used <= _key_fields(lineage, write) if has_key else len(used) == 1 and all(used)

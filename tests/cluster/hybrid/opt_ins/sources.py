@@ -70,7 +70,7 @@ _TRIGGERED = {
 _SUBMITTED = {
     **process("catalog", DESCRIBE),
     **process("folder", LIST_FILES),
-    **process("producer", QUERY, _PUT | {"queue": "work"}),
+    **process("producer", QUERY, _PUT | {"queue": "work", "accept_warnings": ["dropped_change"]}),
     **process("caller", QUERY, {"id": "call", "type": "call", "process": "callee"}),
 }
 

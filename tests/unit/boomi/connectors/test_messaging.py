@@ -4,6 +4,7 @@ import pytest
 
 from tests.unit.boomi import exports as x
 from tests.unit.boomi.connectors.builders import assign, chain, connector, generic, show, use
+from tests.unit.boomi.test_connectors import ROWS_TO_CSV
 
 LISTEN = use("take", attributes='actionType="Listen"')
 
@@ -108,3 +109,17 @@ def test_a_trading_partner_becomes_edi_over_as2(imported):
     reasons = imported(partner("shop"), partner("acme"), as_text).reasons
     assert "show uses the EDI text" in reasons
     assert "`edi.send` takes a message" in reasons
+
+
+def test_a_query_whose_rows_go_to_a_queue_still_deploys(imported):
+    settings = "<QueueSettings><queueComponentId>jobs</queueComponentId></QueueSettings>"
+    read = '<DatabaseGetAction batchCount="1"><ReadProfile profileId="rows"/></DatabaseGetAction>'
+    steps = x.action("query", "db", "read", "put"), x.action("put", "target", "put", "done")
+    result = imported(
+        x.component("jobs", "queue", "<QueueModel><Name>jobs</Name></QueueModel>"),
+        connector("queue", settings, put='<QueueSendAction batchSize="1"/>'),
+        ROWS_TO_CSV + x.operation("read", read),
+        x.process("main", "query", *steps, x.RETURN).replace("passthroughaction", "noaction"),
+    )
+    assert result.read()["accept_warnings"] == ["dropped_change"]
+    result.command("lint")

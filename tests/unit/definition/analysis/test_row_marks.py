@@ -14,6 +14,7 @@ from tests.generated.operator.targets import repository
 CONNECTIONS = {
     "db": ("sql", {"url": "sqlite:////tmp/shop.db"}),
     "crm": ("sql", {"url": "sqlite:////tmp/crm.db"}),
+    "bus": ("kafka", {"servers": ["localhost:9092"]}),
     "api": ("http", {"base_url": "https://example.com"}),
 }
 QUERY = "SELECT id, name FROM customers WHERE NOT synced"
@@ -50,7 +51,7 @@ def outcome(steps, child=None):
     processes = [job, *([job | {"process": "child", "steps": child}] if child else [])]
     files = {path: text.encode() for path, text in repository(processes, CONNECTIONS).items()}
     faults = lint(files, REGISTRY, Limits()).faults
-    assert all("`accept_warnings: [stale_record]`" in one.hint for one in faults), faults
+    assert all(f"`accept_warnings: [{one.code}]`" in one.hint for one in faults), faults
     text = files["processes/job.yaml"]
     checks = parse_process(text, "job.yaml", REGISTRY, Limits()).definition.row_checks
     marks = [one.mark.path for one in checks.values() if one.mark]
@@ -105,13 +106,43 @@ DISPATCH = {"id": "sub", "type": "dispatch", "process": "child", "effect_key": "
         ([READ, DISPATCH], [SEND, ACCEPTED], False),
         ([READ, DISPATCH], [ADD, MARK], False),
         ([READ, DISPATCH], [MARK], False),
-        ([READ, DISPATCH], [SEND, COPY | {"id": "more"}], False),
+        ([READ, DISPATCH], [SEND, SEND | {"id": "more", "table": "others"}], False),
+        ([READ | {"statement": "SELECT * FROM pending"}, DISPATCH], [SEND, MARK], True),
+        ([READ, DISPATCH], [SEND, MARK | {"connection": "crm"}], True),
+        ([READ, DISPATCH], [PUT | {"effect": "idempotent"}, PATCH], True),
         ([DISPATCH], [SEND, MARK], False),
     ],
 )
 def test_a_mark_in_a_dispatched_process_is_refused(steps, child, is_refused):
     refusal = "mark: a child execution cannot repeat the read of job"
     assert outcome(steps, child) == ([], [refusal] * is_refused)
+
+
+QUEUE = {"id": "sub", "type": "queue.put", "queue": "customers"}
+PUBLISH = {"id": "sub", "type": "kafka.publish", "connection": "bus", "topic": "customers"}
+CLAIMED = READ | {"statement": f"{QUERY} AND run = :run", "parameters": {"run": "$execution.id"}}
+
+
+@pytest.mark.parametrize(
+    ("steps", "child", "is_refused"),
+    [
+        ([READ, QUEUE], None, True),
+        ([READ, TAKE, QUEUE], None, True),
+        ([READ, DISPATCH | {"process": "child-${name}"}], [SEND], True),
+        ([READ, DISPATCH], None, True),
+        ([READ, DISPATCH], [QUEUE], True),
+        ([READ, DISPATCH], [{"id": "again", "type": "dispatch", "process": "child"}], False),
+        ([READ, QUEUE | {"accept_warnings": ["dropped_change"]}], None, False),
+        ([READ | {"cursor": "id"}, QUEUE], None, False),
+        ([READ, QUEUE, MARK], None, False),
+        ([READ, PUBLISH | {"once_per": {"change": "[id, name]"}}], None, True),
+        ([READ, PUBLISH | {"once_per": {"contact": "id"}}], None, False),
+        ([CLAIMED, QUEUE], None, False),
+        ([QUEUE], None, False),
+    ],
+)
+def test_a_poll_that_leaves_its_mark_to_an_unknown_receiver_is_refused(steps, child, is_refused):
+    assert outcome(steps, child)[1] == ["sub: this poll leaves its rows unmarked"] * is_refused
 
 
 @pytest.mark.parametrize(
