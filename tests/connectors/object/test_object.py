@@ -30,10 +30,10 @@ from tests.fakes.long_reads import read_with_builder
 
 pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
 
-PUT = "{type: object.put, connection: lake, path: 'late/${name}.json'%s}"
+PUT = "{type: object.put, connection: lake, path: 'late/${$raw(name)}.json'%s}"
 NEW = PUT % ", if_exists: fail"
 GET = "{type: object.get, connection: lake, path: '${path}'%s}"
-LIST = "{type: object.list, connection: lake, path: '${path}'%s}"
+LIST = "{type: object.list, connection: lake, path: '${$raw(path)}'%s}"
 DELETE = "{type: object.delete, connection: lake, path: '${path}', stamp: '${stamp}'}"
 ROW = {"name": "UA1"}
 
