@@ -77,6 +77,9 @@ class Job:
         steps += self._neutral_steps(0)
         steps += [{"id": "present", "type": "present"}] * self.has_plug_ins
         body = self._body()
+        if self.block == "branch" and body[-1]["id"] in ("extra-get", "extra-lookup"):
+            # A deployment refuses a path whose last step looks up a value for nothing.
+            body.append(catalog.NEUTRAL_STEPS["log"] | {"id": "last"})
         steps += [{"id": "block"} | catalog.BLOCKS[self.block](body)] if self.block else body
         job = {"process": "job", "trigger": self.trigger, "options": self.options, "steps": steps}
         if self.poll == "bookmark":

@@ -298,14 +298,9 @@ class Player(Commands):
                 name = item["item"]
                 with contextlib.suppress(Conflict, NotFound):
                     if "." in name:
-                        await self.node.act("redrive", name, rows="stored")
-                    else:
-                        (answer,) = await self.node.bulk(
-                            "repair", {"execution": name}, rows="stored"
-                        )
-                        if answer["outcome"] != "done":
-                            continue
-                    has_started = True
+                        name = (await self.node.read("deadletter", name))["execution"]
+                    answers = await self.node.bulk("repair", {"execution": name}, rows="stored")
+                    has_started |= any(one["outcome"] == "done" for one in answers)
         return has_started
 
     async def _take_over(self, item):
