@@ -9,6 +9,7 @@ import orjson
 import structlog
 
 from molecule.access.policy import Actor, ActorKind
+from molecule.cluster.handlers.administration import bulk_commands
 from molecule.cluster.rules.executions import repairs
 from molecule.model.errors import MoleculeError
 from molecule.model.runtime.execution_states import ExecutionState
@@ -69,6 +70,9 @@ class CoveredFailures:
         """Make one pass over the processes in which a later run can deal with a failure's rows."""
         state = self._sources.state()
         if self._epoch() is None or state.index == self._seen_index:
+            return
+        # Each pass would read all the executions that a long repair has started so far.
+        if any(not one.rate_count for one in bulk_commands.running(state)):
             return
         index = state.index
         self._seen_index = index if await self._owners.refresh() else 0
