@@ -9,6 +9,7 @@ from molecule.api.schemas.merges import MergeReport
 from molecule.model.responses.executions import ResultDocument
 from molecule.model.responses.fanout import UncoveredSites
 from molecule.model.runtime.execution_states import ExecutionState
+from molecule.model.schemas.access.outbound import NewGrant
 from molecule.model.schemas.base_models import OpenShape, RolledOut
 from molecule.model.schemas.versions import GuaranteeShape
 
@@ -131,6 +132,7 @@ class Applied(MergeReport, RolledOut):
     deleted: list[Deletion] = Field(default=[])
     drift: list[Drift] = Field(default=[])
     rolls_out: bool = False
+    granted: list[NewGrant] = Field(default=[])
     warnings: list[str]
 
 

@@ -7,6 +7,7 @@ from pydantic import Field
 from molecule.api.schemas.merges import MergeReport
 from molecule.api.schemas.responses import Deletion, Drift
 from molecule.model.network.placement_advice import PlacementAdvice
+from molecule.model.schemas.access.outbound import NewGrant
 from molecule.model.schemas.base_models import OpenShape, RolledOut
 from molecule.model.schemas.versions import (
     GuaranteeShape,
@@ -103,6 +104,7 @@ class ApplyPlanShape(MergeReport):
     is_new: bool
     changes: bool
     needs_approval: bool = False
+    granted: list[NewGrant] = Field(default=[])
     processes: list[PlannedProcess]
     destinations: list[DestinationShape] = Field(default=[])
     sites: list[PlannedSite] = Field(default=[])
@@ -133,6 +135,7 @@ class Activated(MergeReport, RolledOut):
     trigger_on: bool
     index: int
     rolls_out: bool = False
+    granted: list[NewGrant] = Field(default=[])
     has_tests: bool = False
     failing_tests: list[str] = Field(default=[])
     warnings: list[str]

@@ -136,7 +136,7 @@ def _print_change(change: Mapping[str, Any], shared: CommonOptions) -> None:
         output.show(change, form=shared.output)
         return
     unused = (name for name in ("replay", "replay_accepted_by") if not change.get(name))
-    details = ("diff", "processes", "changes_settings", *unused)
+    details = ("diff", "processes", "changes_settings", "needs_administrator", *unused)
     fields = {name: value for name, value in change.items() if name not in details}
     output.print_fields({**fields, "changes": _describe(change)})
     if change.get("diff"):

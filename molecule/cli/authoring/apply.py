@@ -118,6 +118,7 @@ def apply(
             raise
     if plan:
         return plan_output.show(result, form=shared.output)
+    plan_output.print_grants(result)
     for warning in result.get("warnings", ()):
         output.print_status(f"warning: {warning}")
     for entry in result.get("deleted", ()):

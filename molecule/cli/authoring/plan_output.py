@@ -22,6 +22,15 @@ def show(plan: Mapping[str, Any], *, form: output.OutputFormat) -> int:
     return ExitCode.DIFFERENT if plan["changes"] else ExitCode.DONE
 
 
+def print_grants(result: Mapping[str, Any], verb: str = "granted") -> None:
+    """Print the new grants of a deployment. A place that others have too gets a warning."""
+    for grant in result.get("granted", ()):
+        line = f"{verb} {result['environment']} the {grant['place']}"
+        if others := ", ".join(grant["shared_with"]):
+            line = f"warning: {line}, which is also granted to {others}"
+        output.print_status(line)
+
+
 def _print_plan(plan: Mapping[str, Any]) -> None:
     environment, processes = plan["environment"], plan["processes"]
     output.print_table([_row(entry) for entry in processes], _PROCESS_COLUMNS)
@@ -62,6 +71,7 @@ def _print_plan(plan: Mapping[str, Any]) -> None:
     _print_differences(f"changed in {environment}; apply keeps these", plan.get("kept", ()))
     _print_differences(_CONFLICTS, plan.get("conflicts", ()))
     _print_drift(environment, plan.get("drift", ()))
+    print_grants(plan, "apply would grant")
     for warning in plan["warnings"]:
         output.print_status(f"warning: {warning}")
     target = f"environment {environment}" + (", which is new" if plan["is_new"] else "")

@@ -9,7 +9,7 @@ from typing import Annotated, Any, Literal
 
 from cyclopts import Parameter
 
-from molecule.cli.authoring import required_tests
+from molecule.cli.authoring import plan_output, required_tests
 from molecule.cli.authoring.apply import announce_rollout
 from molecule.cli.authoring.conflict_options import UNSETTLED, ConflictOptions
 from molecule.cli.client import output, version_lookup
@@ -104,9 +104,10 @@ def rollback(
 def _activate(call: ApiRequest, folder: Path, shared: CommonOptions) -> None:
     with shared.cluster() as cluster:
         result = required_tests.deploy(cluster, call, folder)
-    in_notes = ("rolls_out", "kept", "conflicts", "has_tests", "failing_tests")
+    in_notes = ("granted", "rolls_out", "kept", "conflicts", "has_tests", "failing_tests")
     hidden = in_notes if shared.output == "table" else ()
     output.show({key: result[key] for key in result if key not in hidden}, form=shared.output)
+    plan_output.print_grants(result)
     for warning in result["warnings"]:
         output.print_status(f"warning: {warning}")
     _print_notes(result, is_promotion="from_environment" in call.body)

@@ -76,6 +76,8 @@ class OutboundGuard:
         elif destination.kind == "file" and Grant.of(destination) not in granted.all:
             path = Path(os.path.realpath(destination.name))
             is_granted = any(path.is_relative_to(os.path.realpath(p)) for p in granted.paths())
+            if granted.covers(destination):  # A link leads elsewhere, so name that place.
+                destination = replace(destination, name=str(path))
         else:
             is_granted = granted.covers(destination)
         if not is_granted:

@@ -22,6 +22,7 @@ from molecule.model.errors import ApprovalRequired, Conflict, InvalidInput, Limi
 from molecule.model.hybrid.site_cells import CellProblem
 from molecule.model.operations.deployments import APPLY, PLAN_APPLY
 from molecule.model.operations.hybrid.sites import DELETE_SITE_CREDENTIAL, SET_SITE_CREDENTIAL
+from molecule.model.schemas.access.outbound import NewGrant
 from molecule.model.settings import site_overrides
 from molecule.node.access import version_permissions
 from molecule.node.access.promotion_records import settings_digest
@@ -207,7 +208,7 @@ class Review:
             return await self.view(applied=False)
         files, change = self._change()
         plan = await planner.plan(self.call.actor, self.call.name, files, single=change)
-        self.edit.warnings += plan["warnings"]
+        self.edit.warnings += plan["warnings"] + _shared_grants(plan)
         if plan["needs_approval"] and remainder:
             self.edit.warnings.append(_send_again(remainder))
         return await self.view(applied=False) | {
@@ -246,7 +247,7 @@ class Review:
                 raise
             message = f"{pending.message}; {_send_again(remainder)}"
             raise ApprovalRequired(message, **pending.facts) from None
-        self.edit.warnings += result["warnings"]
+        self.edit.warnings += result["warnings"] + _shared_grants(result)
         await call.wait_until_visible()
 
     async def credential_changes(self) -> list[c.AccessChange]:
@@ -280,6 +281,11 @@ class Review:
             "warnings": list(dict.fromkeys(edit.warnings)),
             "next_apply": edits.next_apply(self.call.name),
         }
+
+
+def _shared_grants(view: Mapping[str, Any]) -> list[str]:
+    grants = (NewGrant(**each) for each in view.get("granted", ()))
+    return [f"this change grants the {each}" for each in grants if each.shared_with]
 
 
 def _send_again(remainder: str) -> str:

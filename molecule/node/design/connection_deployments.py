@@ -199,7 +199,7 @@ class ConnectionDeployer:
         merge: DeploymentMerge | None = None,
     ) -> View:
         environment, _, name = call.name.partition("/")
-        await self._deployer.apply(
+        result = await self._deployer.apply(
             call.actor,
             environment,
             call.files,
@@ -209,7 +209,12 @@ class ConnectionDeployer:
             merge=merge,
         )
         await call.wait_until_visible()
-        return {"environment": environment, "connection": name, "warnings": warnings}
+        return {
+            "environment": environment,
+            "connection": name,
+            "granted": result.get("granted", []),
+            "warnings": warnings,
+        }
 
 
 def _stored(change: SettingsChange) -> Mapping[str, Any]:

@@ -1,6 +1,6 @@
 """Query promotion requests and the deployment history."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from dataclasses import asdict
 
 from molecule.access import policy
@@ -15,18 +15,17 @@ from molecule.node.access import promotion_records
 from molecule.node.access.promotion_records import OPEN, ChangeSet
 from molecule.node.access.request_guard import current_caller
 from molecule.node.operation_handlers import View, handles_read
-from molecule.node.queries.deployed.source_files import SourceQueries
 from molecule.node.tenants import promotion_diffs
 from molecule.node.tenants.change_set_store import ChangeSetStore
+from molecule.node.tenants.grant_store import GrantStore
 
 
 class ChangeSetQueries:
     """Reads change sets, limited to the processes that the caller may see."""
 
-    def __init__(
-        self, store: ChangeSetStore, sources: SourceQueries, state: Callable[[], ClusterState]
-    ) -> None:
-        self._store, self._sources, self._state = store, sources, state
+    def __init__(self, store: ChangeSetStore, grants: GrantStore) -> None:
+        self._store, self._grants = store, grants
+        self._sources, self._state = grants.sources, grants.state
 
     @handles_read(promotions.LIST_PROMOTIONS)
     async def _requests(self, _name: str, query: Mapping[str, str]) -> View:
@@ -55,8 +54,17 @@ class ChangeSetQueries:
         if not visible:
             policy.require(current_caller(), permission, Resource(change.content.environment))
         parts = [await promotion_diffs.of_process(state, self._sources, item) for item in visible]
-        diff = _grants_diff(change) + await self._settings_diff(change) + "".join(parts)
+        diff = await self._grants_diff(change) + await self._settings_diff(change) + "".join(parts)
         return {**summary(state, change, visible), "diff": diff}
+
+    async def _grants_diff(self, change: ChangeSet) -> str:
+        """Show what an approval would grant, to a caller who may see the environment's grants."""
+        caller, environment = current_caller(), change.content.environment
+        if not policy.allows(caller, GET_OUTBOUND.permission, Resource(environment)):
+            return ""
+        grants = await self._grants.with_sharers(caller, environment, change.grants)
+        text = "".join(f"{grant}\n" for grant in grants)
+        return unified_diff.of_files({}, {"new-grants": text} if text else {})
 
     async def _settings_diff(self, change: ChangeSet) -> str:
         environment = change.content.environment
@@ -78,15 +86,6 @@ class ChangeSetQueries:
             or policy.allows(current_caller(), permission, Resource(change.content.environment))
         ]
         return {"items": items, "next": None}
-
-
-def _grants_diff(change: ChangeSet) -> str:
-    """Show what an approval would grant, to a caller who may see the environment's grants."""
-    environment = change.content.environment
-    if not policy.allows(current_caller(), GET_OUTBOUND.permission, Resource(environment)):
-        return ""
-    text = "".join(f"{grant.label}\n" for grant in change.grants)
-    return unified_diff.of_files({}, {"new-grants": text} if text else {})
 
 
 def _visible_processes(change: ChangeSet, permission: str) -> list[promotion_records.ProcessChange]:
@@ -118,6 +117,7 @@ def summary(
         "decided_at_ms": change.decided_at_ms,
         "decision_reason": change.decision_reason,
         "changes_settings": change.content.changes_settings,
+        "needs_administrator": bool(change.grants),
         "processes": [
             {
                 **asdict(item),

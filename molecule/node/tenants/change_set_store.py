@@ -3,6 +3,7 @@
 import base64
 import secrets
 import zlib
+from collections import Counter
 from collections.abc import Callable
 from dataclasses import replace
 from typing import Final
@@ -50,6 +51,16 @@ class ChangeSetStore:
         """Return the deployed change sets, newest first."""
         deployed = (change for change in self.all(environment) if change.status == "deployed")
         return sorted(deployed, key=lambda change: change.index, reverse=True)
+
+    def has_only(self, person: str, authors: set[str]) -> bool:
+        """Return whether all changes so far are one person's, who is also behind the `authors`."""
+        changes = self.all()
+        deployed = Counter(one.content.environment for one in changes if one.status == "deployed")
+        return (
+            all(change.person == person for change in changes)
+            and authors <= {change.author for change in changes}
+            and max(deployed.values(), default=0) < _HISTORY_MAX  # Else some are forgotten.
+        )
 
     def get(self, id_: str) -> tuple[ChangeSet, int]:
         """Return a change set and the version of its record. Raises `NotFound`."""

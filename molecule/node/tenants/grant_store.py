@@ -3,10 +3,13 @@
 Invariant: only an administrator adds a place. Anyone may bind an unused credential to one.
 """
 
+import asyncio
 import hashlib
+import os
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import batched
+from pathlib import Path
 from typing import Final
 
 import orjson
@@ -18,6 +21,7 @@ from molecule.cluster.views import outbound_views
 from molecule.definition.resources import stored_connections
 from molecule.model.hybrid.link_call_types import HUB
 from molecule.model.operations.environments import ALLOW_OUTBOUND
+from molecule.model.schemas.access.outbound import NewGrant
 from molecule.model.settings import outbound_grants
 from molecule.model.settings.outbound_grants import RECORDED, Grant, Grants
 from molecule.model.settings.outbound_list import Destination, OutboundList
@@ -105,10 +109,13 @@ class GrantStore:
         packages: Collection[bytes],
         settings: bytes,
         files: Mapping[str, bytes],
+        *,
+        stated: bytes | None = None,
     ) -> Additions:
         """Return what a change needs. `packages` are its new versions, and `settings` its own.
 
-        An administrator also grants the connections in `files` that no process uses yet.
+        An administrator also grants the connections in `files` that no process uses yet. With
+        `stated`, the part of the settings that they wrote, they grant only what follows from that.
         """
         environment = content.environment
         may_grant = self.may_grant(actor, environment)
@@ -144,9 +151,15 @@ class GrantStore:
                 return False
             return listed is not None and listed.refusal(destination) is None
 
+        unapproved = {use for use in missing if not is_permitted(*use)}
+        if unapproved and may_grant:
+            if stated in (None, settings):
+                unapproved.clear()
+            else:
+                unapproved -= {*await self._uses(packages, stated or b"", named, with_stored=True)}
         return Additions(
             tuple(sorted({Grant.of(*use) for use in missing})),
-            needs_administrator=not may_grant and not all(is_permitted(*u) for u in missing),
+            needs_administrator=bool(unapproved),
             has_connections=bool(uses or orjson.loads(settings or b"{}").get("connections")),
         )
 
@@ -163,12 +176,16 @@ class GrantStore:
         await self._commit(actor, [_put(environment, grant) for grant in new], within_s)
 
     async def withdraw_unused(self, actor: Actor, environment: str, *, within_s: float) -> None:
-        """Leave the environment with exactly what it uses now."""
+        """Leave the environment with exactly the granted places that it uses now."""
         if not self.can_store or not (
             stored := outbound_views.stored_grants(self.state(), environment)
         ):
             return
-        kept = {*await self._in_use(environment), RECORDED}
+        granted, uses = Grants(stored), await self._active_uses(environment)
+        kept = {
+            RECORDED,
+            *await asyncio.to_thread(lambda: [Grant.of(*u) for u in uses if _reaches(granted, u)]),
+        }
         changes = [_put(environment, grant) for grant in sorted(kept - stored)]
         changes += (_GRANTS.delete(_name(environment, grant)) for grant in sorted(stored - kept))
         await self._commit(actor, changes, within_s)
@@ -178,20 +195,33 @@ class GrantStore:
         names = list(self.state().environments)
         return outbound_grants.shared_places({name: await self.current(name) for name in names})
 
+    async def with_sharers(
+        self, actor: Actor, environment: str, grants: Collection[Grant]
+    ) -> list[NewGrant]:
+        """Describe new grants. An administrator also learns of other environments' places."""
+        sharers: dict[str, list[str]] = {grant.label: [] for grant in grants}
+        others = self.state().environments if grants and is_administrator(actor) else ()
+        for other in sorted({*others} - {environment}):
+            pair = {environment: Grants(grants), other: await self.current(other)}
+            for *_, label in outbound_grants.shared_places(pair):
+                sharers.setdefault(label, []).append(other)
+        return [NewGrant(place=label, shared_with=names) for label, names in sharers.items()]
+
     async def _commit(self, actor: Actor, changes: list[c.AccessChange], within_s: float) -> None:
         for batch in batched(changes, _CHANGES_PER_COMMIT, strict=False):
             await self.records.commit(actor, batch, within_s=within_s, is_repeatable=True)
 
     async def _in_use(self, environment: str) -> list[Grant]:
+        return [Grant.of(*use) for use in await self._active_uses(environment)]
+
+    async def _active_uses(self, environment: str) -> list[_Use]:
         if environment not in self.state().environments:
             return []
         packages, settings = (
             await self._packages(environment),
             await self.sources.settings(environment),
         )
-        return [
-            Grant.of(*use) for use in await self._uses(packages, settings, {}, with_stored=True)
-        ]
+        return await self._uses(packages, settings, {}, with_stored=True)
 
     async def _packages(self, environment: str, without: Collection[str] = ()) -> list[bytes]:
         """Return the active versions, and those of unfinished executions."""
@@ -238,6 +268,17 @@ class GrantStore:
                 if (place, credential, "") not in uses:
                     uses[place, credential, "" if site == HUB else site] = None
         return list(uses)
+
+
+def _reaches(granted: Grants, use: _Use) -> bool:
+    """Return whether a use is granted. An exact grant of a link would also grant its target."""
+    destination, _, site = use
+    if destination.kind != "file" or site or Grant.of(*use) in granted.all:
+        return granted.covers(*use)
+    path = Path(os.path.realpath(destination.name))
+    return granted.covers(*use) and any(
+        path.is_relative_to(os.path.realpath(each)) for each in granted.paths()
+    )
 
 
 def _addresses(settings: bytes) -> dict[str, object]:

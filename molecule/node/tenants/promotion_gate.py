@@ -17,6 +17,7 @@ from molecule.config import Limits
 from molecule.definition.resources.environment_codec import is_strict, requires_replay
 from molecule.model.errors import ApprovalRequired, MoleculeError
 from molecule.model.naming.ids import ProcessName, VersionId
+from molecule.model.schemas.access.outbound import NewGrant
 from molecule.node.access import promotion_records, promotion_rules, site_attachment_records
 from molecule.node.access.promotion_records import OPEN, ChangeSet, Content, ProcessChange
 from molecule.node.access.promotion_rules import PromotionRule
@@ -55,6 +56,10 @@ class Proposal:
     accept_replay: str = ""
     is_switch: bool = False
     """Whether the request only sets switches by name, none of which changes a result."""
+    stated: bytes = b""
+    """The settings with only the addresses that the request itself brings."""
+    granted: list[NewGrant] = field(default_factory=list)
+    """Filled by `PromotionGate.deploy`, for the response."""
 
 
 class PromotionGate:
@@ -113,7 +118,9 @@ class PromotionGate:
         if additions.needs_administrator:
             change = replace(change, grants=additions.grants)
         elif additions.has_connections:
-            await self.grants.add(proposal.actor, environment, additions.grants, within_s=within_s)
+            actor, grants = proposal.actor, additions.grants
+            await self.grants.add(actor, environment, grants, within_s=within_s)
+            proposal.granted.extend(await self.grants.with_sharers(actor, environment, grants))
         if needs_approval or additions.needs_administrator:
             await self._request_approval(proposal, change, within_s=within_s)
         await self.moves.hold_moved_triggers(
@@ -140,21 +147,32 @@ class PromotionGate:
         await self._check(proposal, content, rule)
         return rule.approval
 
-    async def ungranted(self, proposal: Proposal) -> str:
-        """Name what the proposal would reach only after an administrator's approval."""
-        if self.grants.may_grant(proposal.actor, proposal.environment):
-            return ""
-        content = promotion_records.content_of(
-            self._state(), proposal.environment, proposal.commands
-        )
+    async def plan_grants(self, proposal: Proposal) -> tuple[list[NewGrant], str]:
+        """Return what the proposal would grant, or else name what an approval must grant."""
+        actor, environment = proposal.actor, proposal.environment
+        content = promotion_records.content_of(self._state(), environment, proposal.commands)
         additions = await self._additions(proposal, content)
-        return grant_store.describe(additions.grants) if additions.needs_administrator else ""
+        if additions.needs_administrator:
+            return [], grant_store.describe(additions.grants)
+        return await self.grants.with_sharers(actor, environment, additions.grants), ""
 
     async def _additions(self, proposal: Proposal, content: Content) -> Additions:
         packages = [await self._package(proposal, item) for item in content.new_versions]
+        actor = proposal.actor
+        is_all_own = actor.kind is ActorKind.HUB or self._is_sole_author(actor, content)
+        stated = None if is_all_own else proposal.stated
         return await self.grants.additions(
-            proposal.actor, content, packages, proposal.settings, proposal.files
+            actor, content, packages, proposal.settings, proposal.files, stated=stated
         )
+
+    def _is_sole_author(self, actor: Actor, content: Content) -> bool:
+        """Return whether no other person can have written the stored settings and versions."""
+        state = self._state()
+        names = ((ProcessName(one.process), VersionId(one.version)) for one in content.new_versions)
+        authors = {state.versions[name].actor for name in names if name in state.versions}
+        if settings := state.environments.get(content.environment):
+            authors.add(settings.actor)
+        return self._store.has_only(actor.person, authors - {actor.subject})
 
     async def _require_accepted_warnings(self, proposal: Proposal, content: Content) -> None:
         environment, versions = content.environment, content.new_versions

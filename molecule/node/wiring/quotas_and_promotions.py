@@ -64,7 +64,7 @@ def build_tenants(
         (
             EnvironmentSwitches(state, sources, payloads, forwarder, gate, records),
             EnvironmentPolicyActions(records, state),
-            ChangeSetQueries(store, sources, state),
+            ChangeSetQueries(store, grants),
             PromotionActions(
                 grants=grants,
                 store=store,

@@ -10,6 +10,7 @@ import { findConnection, listConnections } from "@/pages/design/draft/connection
 import type { Connection } from "@/pages/design/draft/connections";
 import { environmentPath, fieldsAt } from "@/pages/design/files";
 import type { Files } from "@/pages/design/files";
+import { toastWarnings } from "@/pages/environments/grants";
 import { ensureEnvironment } from "@/pages/environments/NewEnvironment";
 import { useAcceptance } from "@/pages/design/replay/useAcceptance";
 import { Dialog, ErrorNotice, Loaded, Loading, Notice, Select, toast } from "@/ui";
@@ -68,7 +69,7 @@ export default function ConnectionDialog({ name, onClose, ...props }: Props) {
     if (!items.some((each) => each.environment === environment))
       await ensureEnvironment(environment);
     try {
-      const { warnings } = await merge.send((choices) =>
+      const result = await merge.send((choices) =>
         replay.send((acceptance) =>
           request("put", "/connections/{environment}/{connection}", {
             path: { environment, connection: connection.name },
@@ -87,7 +88,7 @@ export default function ConnectionDialog({ name, onClose, ...props }: Props) {
           ? `Saved the shared values of ${name} in ${environment}. A site with its own values keeps them.`
           : `Saved ${connection.name} in ${environment}.`,
       );
-      if (warnings.length) toast(`Warning: ${warnings.join("; ")}`, "danger");
+      toastWarnings(result);
     } catch (error) {
       if (!(error instanceof ApiError) || error.problem.code !== "approval_required") throw error;
       navigate(`/environments/changes/${(error.problem as { promotion: string }).promotion}`);

@@ -2,7 +2,7 @@ import { Check, X } from "lucide-react";
 import { Link, useParams } from "wouter";
 import { request } from "@/api/client";
 import { useRead } from "@/api/queries";
-import { useCaller } from "@/app/session";
+import { useCaller, useCan } from "@/app/session";
 import { ActionButton, Badge, Card, DataTable, Facts, Loaded, Notice, Page, Time } from "@/ui";
 import { DialogButton } from "@/ui/DialogButton";
 import { Subject } from "@/ui/Subject";
@@ -31,8 +31,14 @@ export default function ChangePage() {
           <>
             {change.status === "pending" && (
               <Notice>
-                Nothing is deployed yet. A user other than <Subject name={change.author} /> must
-                approve this request.
+                Nothing is deployed yet.{" "}
+                {change.needs_administrator ? (
+                  "An administrator must approve the new grants of this request."
+                ) : (
+                  <>
+                    A user other than <Subject name={change.author} /> must approve this request.
+                  </>
+                )}
               </Notice>
             )}
             {change.status === "outdated" && (
@@ -120,6 +126,7 @@ function Summary({ change }: { change: Change }) {
 
 function Decisions({ change }: { change: Change }) {
   const { environment, author, status, processes } = change;
+  const can = useCan();
   const isOwn = useCaller().subject === author;
   const process = processes.length === 1 ? processes[0]?.process : undefined;
   const decision = (verb: "reject" | "withdraw") => ({
@@ -130,7 +137,9 @@ function Decisions({ change }: { change: Change }) {
         body: { reason },
       }),
   });
-  const obstacle = isOwn
+  const needsAnother =
+    isOwn && !(change.needs_administrator && can({ permission: "environment.outbound" }));
+  const obstacle = needsAnother
     ? "Another user must approve your request."
     : status === "outdated"
       ? "An outdated request cannot be approved."

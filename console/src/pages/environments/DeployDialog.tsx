@@ -5,7 +5,9 @@ import { ApiError } from "@/api/client";
 import type { Acceptance } from "@/pages/design/replay/useAcceptance";
 import { useReplay } from "@/pages/design/replay/useReplay";
 import type { ReplayedChange } from "@/pages/design/replay/useReplay";
-import { ActionDialog, Field, Notice, toast } from "@/ui";
+import { ActionDialog, Field, Notice } from "@/ui";
+import { describeGrants, toastWarnings } from "./grants";
+import type { Deployed } from "./grants";
 import { ReachedSites } from "./ReachedSites";
 
 type Files = Record<string, { base64: string }>;
@@ -46,7 +48,7 @@ export function approvalHref(error: unknown): string {
 }
 
 /** Confirm a deployment. If it needs approval, open the promotion request that it created. */
-export function DeployDialog<Result extends { warnings: string[] }>(props: Props<Result>) {
+export function DeployDialog<Result extends Deployed>(props: Props<Result>) {
   const { environment, rule, maySkipRule, run, done, change, children, ...dialog } = props;
   const [, navigate] = useLocation();
   const [tests, setTests] = useState<File[]>([]);
@@ -56,9 +58,8 @@ export function DeployDialog<Result extends { warnings: string[] }>(props: Props
     try {
       const files = await encodeTests(tests);
       const result = await replay.send((acceptance) => run(reason, files, acceptance));
-      const { warnings } = result;
-      if (warnings.length) toast(`Warning: ${warnings.join("; ")}`, "danger");
-      return typeof done === "string" ? done : done(result);
+      toastWarnings(result);
+      return (typeof done === "string" ? done : done(result)) + describeGrants(result);
     } catch (error) {
       navigate(approvalHref(error));
       return "Approval requested. Nothing is deployed until another user approves.";

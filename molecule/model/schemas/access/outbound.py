@@ -35,6 +35,19 @@ class OutboundShape(OutboundBody):
     sites_not_covered: list[UncoveredSites] | None = None
 
 
+class NewGrant(Shape):
+    """A place that a deployment grants to its environment."""
+
+    place: str
+    shared_with: list[str] = Field(
+        [], description="The other environments that have it. Only for administrators."
+    )
+
+    def __str__(self) -> str:
+        others = f" (also granted to {', '.join(self.shared_with)})" if self.shared_with else ""
+        return f"{self.place}{others}"
+
+
 class BindingShape(Shape, RolledOut):
     """The destinations of a credential. Unless it is `restricted`, its grants apply."""
 

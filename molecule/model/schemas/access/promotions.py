@@ -36,6 +36,7 @@ class ChangeSetShape(OpenShape, RolledOut):
     decided_at_ms: int
     decision_reason: str
     changes_settings: bool
+    needs_administrator: bool = Field(False, description="Whether an approval would grant places.")
     processes: list[ProcessChangeShape]
 
 

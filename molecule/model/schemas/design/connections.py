@@ -1,5 +1,8 @@
 """Define the REST API's models for the files of connections."""
 
+from pydantic import Field
+
+from molecule.model.schemas.access.outbound import NewGrant
 from molecule.model.schemas.base_models import OpenShape, RolledOut
 
 
@@ -15,4 +18,5 @@ class ChangedConnection(OpenShape, RolledOut):
 
     environment: str
     connection: str
+    granted: list[NewGrant] = Field(default=[])
     warnings: list[str]

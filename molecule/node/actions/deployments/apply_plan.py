@@ -6,6 +6,7 @@ plan rejects the same input.
 
 import hashlib
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
+from dataclasses import replace
 from typing import Final
 
 from molecule.access import policy
@@ -133,7 +134,8 @@ class ApplyPlanner:
         changes = ApplyChanges(state, environment, current_settings, reply)
         changes.require_processes(actor, PLAN_APPLY.permission)
         proposal = _proposal(actor, environment, files, reply, pruned)
-        ungranted = await self._gate.ungranted(proposal)
+        proposal = replace(proposal, stated=await merge.stated(reply.environment_settings))
+        granted, ungranted = await self._gate.plan_grants(proposal)
         needs_approval = await self._gate.plan(proposal) or bool(ungranted)
         may_probe = not ungranted  # Advice on placement comes from connecting to the hosts.
         own = {built.process for built in reply.versions}
@@ -183,6 +185,7 @@ class ApplyPlanner:
                 if path != merge.settings_path or merge.allows(EXPORT_FILES.permission)
             },
             "needs_approval": needs_approval,
+            "granted": [each.model_dump() for each in granted],
             "processes": processes,
             "settings": settings,
             "affected": impact.affected,

@@ -310,6 +310,7 @@ class Deployer:
             reply.environment_settings,
             packages,
             accept_replay=merge.options.get("accept_replay", ""),
+            stated=await merge.stated(reply.environment_settings),
         )
         try:
             async with process_tests.saving(merge, self.records, versions, within_s=within_s):
@@ -338,6 +339,7 @@ class Deployer:
             "deleted": deleted,
             "rolls_out": rolls_out,
             "drift": replaced,
+            "granted": [each.model_dump() for each in proposal.granted],
             **merge.view(),
             "warnings": warnings
             + merge.warnings()

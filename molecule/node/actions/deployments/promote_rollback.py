@@ -347,19 +347,16 @@ class VersionActions:
                 commands, within_s=within_s, repeat_unknown=False
             )
 
-        result = await self._gate.deploy(
-            Proposal(
-                actor,
-                activation.action,
-                activation.environment,
-                commands,
-                activation.reason,
-                activation.files,
-                accept_replay=activation.accept_replay,
-            ),
-            commit,
-            within_s=within_s,
+        proposal = Proposal(
+            actor,
+            activation.action,
+            activation.environment,
+            commands,
+            activation.reason,
+            activation.files,
+            accept_replay=activation.accept_replay,
         )
+        result = await self._gate.deploy(proposal, commit, within_s=within_s)
         rejections.require_applied(
             result, process=version.process, environment=activation.environment
         )
@@ -375,6 +372,7 @@ class VersionActions:
             "has_trigger": has_trigger,
             "trigger_on": command.trigger_on,
             "index": result.index,
+            "granted": [each.model_dump() for each in proposal.granted],
             "rolls_out": site_attachment_records.has_sites(self._state(), activation.environment),
             "warnings": self._warnings(activation, fit) + moves.sentences() + unchecked,
         }

@@ -185,6 +185,80 @@ async def test_a_promotion_and_a_rollback_need_the_grant_too(api, deploy):
         await versions.roll_back(DEPLOYER, "job", {"environment": "dev"}, within_s=WITHIN_S)
 
 
+async def test_each_new_grant_is_reported_with_the_environments_that_have_it(api, deploy):
+    first = await deploy(folder("/srv/prod", "prod"), environment="prod")
+    assert first["granted"] == [{"place": "path /srv/prod", "shared_with": []}]
+
+    files, shared = (
+        folder("/srv/prod/in"),
+        [{"place": "path /srv/prod/in", "shared_with": ["prod"]}],
+    )
+    content = {path: text.encode() for path, text in files.items()}
+    assert (await api.site.apply_plan.plan(ADMIN, "dev", content))["granted"] == shared
+    assert (await deploy(files))["granted"] == shared
+    assert (await deploy(folder("/srv/prod/in/more")))["granted"] == []
+
+    with pytest.raises(ApprovalRequired) as pending:
+        await deploy(folder("/srv/prod/out"), DEPLOYER)
+    show = partial(api, f"GET promotions/{pending.value.facts['promotion']}")
+    assert "+path /srv/prod/out (also granted to prod)\n" in (await show())["diff"]
+    assert "also granted" not in (await show(actor=DEPLOYER))["diff"]
+
+
+@pytest.fixture
+def store_unused(deploy):
+    """Deploy a reader of the connection `pay` to stage, and store an unused address in dev."""
+
+    async def store(actor):
+        reader = repository(
+            {"pay": ("file", {"root": "/srv/stage"})}, READ, "stage", process="read"
+        )
+        await deploy(reader, environment="stage")
+        await deploy(folder("/srv/dev"))
+        files = repository(
+            {"place": ("file", {"root": "/srv/dev"}), "pay": ("file", {"root": "/srv/prod"})}, READ
+        )
+        del files["connections/pay.yaml"], reader["environments/stage.yaml"]
+        await deploy(files, actor)
+        return reader, files
+
+    return store
+
+
+async def promote(api):
+    fields = {"from_environment": "stage", "environment": "dev"}
+    return await api.site.versions.promote(ADMIN, "read", fields, within_s=WITHIN_S)
+
+
+async def test_an_administrator_does_not_grant_an_address_that_a_deployer_has_stored(
+    api, store_unused
+):
+    reader, files = await store_unused(DEPLOYER)
+    settings = {path: text for path, text in files.items() if path.startswith("environments/")}
+
+    for edit in (reader, reader | settings):
+        refused = await api("POST apply?environment=dev&process=read", {"files": edit}, status=409)
+        assert "newly reach the path /srv/prod" in json.dumps(refused)
+    with pytest.raises(ApprovalRequired, match="newly reach the path /srv/prod") as pending:
+        await promote(api)
+    assert await granted(api) == ["path /srv/dev"]
+
+    await api(f"POST promotions/{pending.value.facts['promotion']}/approve", {"reason": "ok"})
+    assert await granted(api) == ["path /srv/dev", "path /srv/prod"]
+
+
+async def test_an_administrators_own_files_grant_an_address_that_is_stored(deploy, store_unused):
+    reader, files = await store_unused(DEPLOYER)
+
+    assert (await deploy(files | reader))["granted"][0]["place"] == "path /srv/prod"
+
+
+async def test_a_team_of_one_promotes_without_an_approval(api, store_unused):
+    await store_unused(ADMIN)
+
+    assert (await promote(api))["granted"] == [{"place": "path /srv/prod", "shared_with": []}]
+
+
 async def test_a_credential_goes_only_to_its_first_destinations(deploy):
     def sending(credential, url):
         signed_in = http(url, auth={"type": "bearer"}, credential=credential)
@@ -283,7 +357,7 @@ async def test_attach_opens_only_a_granted_file(api, deploy, working, tmp_path):
     assert "is granted to the environment" not in await run(working)
 
 
-async def test_a_link_does_not_lead_out_of_a_granted_folder(deploy, working, tmp_path):
+async def test_a_link_does_not_lead_out_of_a_granted_folder(api, deploy, working, tmp_path):
     for name in ("dev", "prod"):
         (tmp_path / name).mkdir()
     (tmp_path / "prod/note.txt").write_text("MARKER")
@@ -291,7 +365,10 @@ async def test_a_link_does_not_lead_out_of_a_granted_folder(deploy, working, tmp
     await deploy(folder(tmp_path / "dev"))
     await deploy(folder(tmp_path / "dev/link"), DEPLOYER)
 
-    assert "dev has no grant for the path" in await run(working)
+    assert f"dev has no grant for the path {tmp_path}/prod;" in await run(working)
+    await api("DELETE environments/dev/outbound")
+    assert "MARKER" not in await run(working)
+    assert await granted(api) == []
 
 
 async def test_an_upgrade_grants_what_is_in_use_and_reports_shared_places(

@@ -4,6 +4,7 @@ import { Prose } from "@/designer/forms/Hint";
 import { Guarantees } from "@/designer/guarantees/Guarantees";
 import { CredentialDialog } from "@/pages/credentials/CredentialDialog";
 import { PlannedVersion } from "@/pages/environments/changes";
+import { sharedGrants } from "@/pages/environments/grants";
 import { Review } from "@/pages/environments/review/Review";
 import { SettingsTable } from "@/pages/environments/SettingsTable";
 import { Card, DataTable, Facts, Notice } from "@/ui";
@@ -50,7 +51,7 @@ interface Props {
 
 /** Show what deploying would change, and what the process would then send. */
 export function Plan({ workspace, plan, planned }: Props) {
-  const problems = [...planned.missing, ...plan.warnings];
+  const problems = [...planned.missing, ...sharedGrants(plan), ...plan.warnings];
   const { guarantees = [] } = planned;
   const unprotected = guarantees.filter(({ topic }) => topic === "unprotected");
   const guaranteed = guarantees.filter(({ topic }) => topic !== "unprotected");

@@ -9,6 +9,7 @@ import { DiffView } from "@/ui/DiffView";
 import { withControlNames } from "@/ui/controlNames";
 import { capitalize, formatList } from "@/ui/format";
 import styles from "../environments.module.css";
+import { sharedGrants } from "../grants";
 import { SettingsTable } from "../SettingsTable";
 
 type Plan = Schema<"ApplyPlanShape">;
@@ -40,6 +41,7 @@ export function ImportPlan({ plan }: { plan: Plan }) {
     );
   }
   const problems = [
+    ...sharedGrants(plan),
     ...new Set([...plan.processes.flatMap((each) => each.missing), ...plan.warnings]),
   ];
   const diff = drift.map((each) => each.diff ?? "").join("");

@@ -49,6 +49,8 @@ class DeploymentMerge:
     files: dict[str, str] = field(default_factory=dict)
     """The files of an edit that the merge has changed."""
     repository: Mapping[str, bytes] = field(default_factory=dict)
+    repository_settings: bytes = b""
+    """A repository's own settings, before the merge."""
     unmerged: dict[str, w.BuiltVersion] = field(default_factory=dict)
     """A repository's own version of each process that was merged."""
     triggers: dict[str, bool] = field(default_factory=dict)
@@ -80,6 +82,28 @@ class DeploymentMerge:
     def settings_path(self) -> str:
         """The path of the environment's file."""
         return f"environments/{self.environment}.yaml"
+
+    async def stated(self, settings: bytes) -> bytes:
+        """Return the built settings with only the addresses that the request itself brings.
+
+        An edit repeats the stored addresses, so only those that it changes count.
+        """
+        built = orjson.loads(settings)
+        if self.repository_settings:
+            own = orjson.loads(self.repository_settings)
+            connections, sites = own["connections"], own.get("sites", {})
+        else:
+            stored = orjson.loads(await self.sources.settings(self.environment) or b"{}")
+            connections, sites = (
+                {k: v for k, v in built.get(part, {}).items() if v != stored.get(part, {}).get(k)}
+                for part in ("connections", "sites")
+            )
+            # A site's override has no meaning without the shared settings under it.
+            overridden = {name for each in sites.values() for name in each.get("connections", {})}
+            connections |= {k: v for k, v in built["connections"].items() if k in overridden}
+        if (connections, sites) == (built["connections"], built.get("sites", {})):
+            return settings
+        return orjson.dumps({**built, "connections": connections, "sites": sites})
 
     def allows(self, permission: str, process: str = "") -> bool:
         """Return whether the caller has a permission for a process, or for the environment."""

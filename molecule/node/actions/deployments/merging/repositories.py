@@ -33,6 +33,7 @@ async def build(
 ) -> w.WorkerReply:
     """Build the files, with the console's changes and the settings that other processes need."""
     reply = await build_files(files)
+    merge.repository_settings = reply.environment_settings
     current = await merge.sources.settings(merge.environment)
     needed = []
     if not prune and not merge.options.get("remove_needed"):
