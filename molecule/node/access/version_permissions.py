@@ -1,15 +1,23 @@
-"""Check the permissions that depend on the contents of a process version."""
+"""Check the permissions that depend on the contents and the history of a process version.
 
-from collections.abc import Iterable
+Invariant: versions are stored by the process's name alone, but a caller sees one only through an
+environment that has had it or has requested it.
+"""
+
+from collections import defaultdict
+from collections.abc import Callable, Iterable
 
 from molecule.access import policy
 from molecule.access.grants import Resource
 from molecule.access.policy import Actor
 from molecule.cluster.state.cluster_state import ClusterState, Version
 from molecule.definition.process import guard_steps
+from molecule.model.errors import NotFound
 from molecule.model.naming.ids import ProcessName, VersionId
 from molecule.model.operations.declaration.base import USE_CONNECTION
-from molecule.model.operations.deployments import APPLY
+from molecule.model.operations.deployments import APPLY, GET_VERSION
+from molecule.node.access import visibility
+from molecule.node.access.promotion_records import CHANGE_SETS
 
 
 def require_connections(actor: Actor, environment: str, connections: Iterable[str]) -> None:
@@ -44,4 +52,47 @@ def require_version_choice(
             continue
         policy.require(actor, APPLY.permission, Resource(deployment.environment, process))
         if version is not None:
+            require_visible(state, version, actor)
             require_version_connections(actor, deployment.environment, version)
+
+
+def hidden_versions(state: ClusterState, process: str, actor: Actor | None = None) -> set[str]:
+    """Return the versions that `actor`, or else the current request, may not see."""
+    if actor is None:
+        return _hidden(state, process, visibility.includes) if visibility.is_limited() else set()
+    if policy.allows(actor, GET_VERSION.permission):
+        return set()
+    return _hidden(
+        state, process, lambda *name: policy.allows(actor, GET_VERSION.permission, Resource(*name))
+    )
+
+
+def require_visible(state: ClusterState, version: Version, actor: Actor | None = None) -> Version:
+    """Return the version, or raise `NotFound` if it is hidden."""
+    if version.id in hidden_versions(state, version.process, actor):
+        raise NotFound(
+            f"version {version.id[:12]} of {version.process} is not known in any environment "
+            "that you may read"
+        )
+    return version
+
+
+def _hidden(state: ClusterState, process: str, includes: Callable[[str, str], bool]) -> set[str]:
+    known = defaultdict[str, set[str]](set)
+    for environment in state.environments:
+        if each := state.deployments.get((environment, ProcessName(process))):
+            known[environment] |= {each.version, each.replaced, *(f.version for f in each.former)}
+    name = f'"{process}"'.encode()
+    for record in state.access.kinds.get(CHANGE_SETS.name, {}).values():
+        if name in record.value:
+            content = CHANGE_SETS.decode(record).content
+            for item in content.processes:
+                if item.process == process:
+                    known[content.environment] |= {item.version, item.previous_version}
+    visible = [
+        versions for environment, versions in known.items() if includes(environment, process)
+    ]
+    if len(visible) == len(known):
+        return set()
+    stored = set[str](state.versions_of.get(ProcessName(process), ()))
+    return stored.difference(*visible)

@@ -11,6 +11,7 @@ from molecule.model.errors import InvalidInput, NotFound
 from molecule.model.naming.credential_references import is_name
 from molecule.model.naming.ids import ProcessName
 from molecule.model.operations import environments
+from molecule.node.access import version_permissions
 from molecule.node.access.promotion_records import ProcessChange
 from molecule.node.clocks.time_slices import in_slices
 from molecule.node.operation_handlers import View, handles_read
@@ -48,8 +49,12 @@ class DeploymentReviews:
         if not query.get("to"):
             raise InvalidInput("to: name the version to compare, by a hash prefix", field="to")
         state, process = self._state(), ProcessName(name)
-        before = find_version(state, process, query["from"]).id if query.get("from") else ""
-        after = find_version(state, process, query["to"]).id
+        before, after = (
+            version_permissions.require_visible(state, find_version(state, process, text)).id
+            if text
+            else ""
+            for text in (query.get("from"), query["to"])
+        )
         change = ProcessChange(
             process=name,
             version=after,

@@ -175,6 +175,8 @@ class Candidates:
             policy.require(change.actor, GET_PROMOTION.permission, target)
             prefix, settings = self._requested(promotion, target, baseline)
         version = find_version(self._state(), ProcessName(change.process), prefix)
+        if not promotion:
+            version_permissions.require_visible(self._state(), version, change.actor)
         return Side(await self._sources.package(version), settings)
 
     def _requested(self, promotion: str, target: Resource, baseline: Side) -> tuple[str, bytes]:

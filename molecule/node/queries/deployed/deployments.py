@@ -9,7 +9,7 @@ from molecule.model.errors import NotFound
 from molecule.model.naming.ids import ProcessName
 from molecule.model.operations.connections import GET_CONNECTION, LIST_CONNECTIONS, LIST_CREDENTIALS
 from molecule.model.operations.processes import GET_PROCESS, LIST_PROCESSES
-from molecule.node.access import visibility
+from molecule.node.access import version_permissions, visibility
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.clocks.time_slices import in_slices
 from molecule.node.leader.trigger_health import TriggerHealthClient
@@ -76,6 +76,7 @@ class DeploymentQueries:
     @handles_read(GET_PROCESS)
     async def _process(self, name: str, _query: Mapping[str, str]) -> View:
         state = self._state()
+        hidden = version_permissions.hidden_versions(state, name)
         versions = [
             {
                 "version": version.id,
@@ -84,6 +85,7 @@ class DeploymentQueries:
                 "actor": version.actor,
             }
             for number, version in version_numbers.numbered(state, ProcessName(name))
+            if version.id not in hidden
         ]
         if not versions:
             raise NotFound(f"process {name} has never been applied")

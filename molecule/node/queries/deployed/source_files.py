@@ -22,7 +22,7 @@ from molecule.model.naming.ids import ProcessName
 from molecule.model.operations.deployments import EXPORT_FILES, GET_VERSION
 from molecule.model.runtime.versions import guarantee_lines
 from molecule.model.settings import site_overrides
-from molecule.node.access import saved_tests, visibility
+from molecule.node.access import saved_tests, version_permissions, visibility
 from molecule.node.access.payloads.payload_guard import READ_PAYLOADS
 from molecule.node.access.request_guard import current_caller
 from molecule.node.clocks.time_slices import in_slices
@@ -178,7 +178,9 @@ class SourceQueries:
         """Return the files, effects, guarantees and deployments of `PROCESS/VERSION`."""
         process, _, text = name.partition("/")
         state = self._state()
-        version = find_version(state, ProcessName(process), text)
+        version = version_permissions.require_visible(
+            state, find_version(state, ProcessName(process), text)
+        )
         description = await self.describe(await self.package(version))
         return {
             "process": version.process,

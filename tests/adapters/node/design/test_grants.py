@@ -13,7 +13,7 @@ from aiohttp.test_utils import TestServer
 from molecule.access.grants import Right
 from molecule.access.policy import ADMIN, Actor, ActorKind
 from molecule.cluster.views import outbound_views
-from molecule.model.errors import ApprovalRequired
+from molecule.model.errors import ApprovalRequired, NotFound
 from molecule.model.operations.declaration.base import ActionOperation, ReadOperation
 from molecule.node.actions.resources.outbound_lists import OutboundLists
 from molecule.node.design.connection_checks import ConnectionChecks
@@ -392,3 +392,24 @@ async def test_an_upgrade_grants_what_is_in_use_and_reports_shared_places(
     shown = partial(api, "GET environments/dev/outbound")
     assert (await shown())["shared"] == [f"path {inbox} (with prod)"]
     assert not (await shown(actor=DEPLOYER)).get("shared")
+
+
+async def test_a_process_of_the_same_name_does_not_reveal_another_environments_version(api, deploy):
+    salaries = repository(
+        {"place": ("file", {"root": "/srv/hr"})}, READ | {"path": "pay.txt"}, "hr"
+    )
+    (theirs,) = (await deploy(salaries, environment="hr"))["processes"]
+    (own,) = (await deploy(folder("/srv/dev")))["processes"]
+    hidden = theirs["version"]
+
+    shown = await api("GET processes/job", actor=DEPLOYER)
+    assert [each["version"] for each in shown["versions"]] == [own["version"]]
+    await api(f"GET processes/job/versions/{own['version']}", actor=DEPLOYER)
+    await api(f"GET processes/job/versions/{hidden}", actor=DEPLOYER, status=404)
+    await api(f"GET processes/job/diff?to={hidden}", actor=DEPLOYER, status=404)
+    fields = {"environment": "dev", "version": hidden}
+    with pytest.raises(NotFound, match="not known in any environment that you may read"):
+        await api.site.versions.roll_back(DEPLOYER, "job", fields, within_s=WITHIN_S)
+
+    await api.site.versions.roll_back(ADMIN, "job", fields, within_s=WITHIN_S)
+    await api(f"GET processes/job/versions/{hidden}", actor=DEPLOYER)

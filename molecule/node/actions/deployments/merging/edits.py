@@ -7,7 +7,7 @@ from molecule.definition.imported.connector_file import is_connector_file
 from molecule.definition.resources import settings_tree
 from molecule.definition.resources.three_way_merge import Contents
 from molecule.model.errors import InvalidInput
-from molecule.node.access import saved_tests
+from molecule.node.access import saved_tests, version_permissions
 from molecule.node.actions.deployments.merging import versions
 from molecule.node.actions.deployments.merging.deployment_merge import DeploymentMerge, texts_of
 from molecule.node.clocks.time_slices import in_slices
@@ -23,7 +23,11 @@ async def rebase(
     if not merge.has_base:
         return files
     own = texts_of(files)
-    package = await merge.package(process, merge.options.get("base_version", ""))
+    version = merge.options.get("base_version", "")
+    is_hidden = version and version in version_permissions.hidden_versions(
+        merge.state(), process, merge.actor
+    )
+    package = b"" if is_hidden else await merge.package(process, version)
     base = versions.at_paths_of(own, files_of(package) if package else {})
     base |= merge.options.get("base_files", {})
     if merge.options.get("base_version") and not package:
