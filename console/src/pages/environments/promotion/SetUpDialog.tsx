@@ -6,6 +6,7 @@ import { ConnectionEditor } from "@/pages/connections/form/ConnectionEditor";
 import type { Files } from "@/pages/design/files";
 import { Dialog, toast } from "@/ui";
 import { approvalHref } from "../DeployDialog";
+import { toastWarnings } from "../grants";
 import type { NeededConnection } from "./needs";
 
 interface Props {
@@ -23,11 +24,11 @@ export default function SetUpDialog(props: Props) {
   const [, navigate] = useLocation();
   async function save(files: Files) {
     try {
-      const { warnings } = await request("put", "/connections/{environment}/{connection}", {
+      const result = await request("put", "/connections/{environment}/{connection}", {
         path: { environment, connection: name },
         body: { files: { ...files, [path]: text }, is_new: !isAddressed },
       });
-      if (warnings.length) toast(`Warning: ${warnings.join("; ")}`, "danger");
+      toastWarnings(result);
     } catch (error) {
       navigate(approvalHref(error));
       toast(`Approval requested for ${name}. Promote the process once another user approves.`);
