@@ -11,7 +11,7 @@ from molecule.model.alerting.notification_routes import routes_from_settings
 from molecule.model.errors import InvalidProcess, NotFound
 from molecule.model.hybrid.link_call_types import HUB
 from molecule.model.settings.destination_changes import ANY_SITE, VIA_HUB, is_checked_at_deployment
-from molecule.model.settings.outbound_list import Destination
+from molecule.model.settings.outbound_list import ANY_URL, Destination
 
 
 def receivers(
@@ -66,7 +66,7 @@ def collect(
 def _of_package(
     package: bytes, settings: bytes, registry: Registry, limits: Limits
 ) -> tuple[dict[str, Connection], list[tuple[str, Destination]]]:
-    """Return the package's connections, and the sites that its trigger and steps send to."""
+    """Return the package's connections, and where else its trigger and steps send data."""
     try:
         opened = packages.open_package(package, settings, registry, limits)
     except InvalidProcess:
@@ -78,6 +78,8 @@ def _of_package(
             site = step.config.template("site")
             name = str(site.shape) if site.fixed else ANY_SITE
             sites.append((f"steps.{step.path}", Destination("site", name)))
+        elif step.capabilities.downloads and "url" in step.config and step.config.has("url"):
+            sites.append((f"steps.{step.path}", ANY_URL))
     return {f"connections.{name}": each for name, each in opened.connections.items()}, sites
 
 

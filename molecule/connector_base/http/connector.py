@@ -48,6 +48,7 @@ from molecule.connector_base.http.simple_requests import (
 )
 from molecule.connector_base.support import client_certificates, proxies
 from molecule.connector_base.support.lenient_utf8 import decode_with_latin1_fallback
+from molecule.connector_base.support.outbound_guard import guard_of
 from molecule.connector_base.support.target_errors import missing_library
 from molecule.connector_base.support.unreachable import unreachable
 from molecule.expression.expression import Expression
@@ -435,7 +436,10 @@ class Http:
         `receive` gets the headers with lower-case names. Raises `StepError` if the response is
         missing or interrupted. A request with a `foreign_url` goes there, without credentials.
         """
-        if self._session_login is not None and "foreign_url" not in body:
+        if "foreign_url" in body:
+            _, host, port = foreign_urls.origin(urlsplit(body["foreign_url"]))
+            guard_of(self._credential).check_any_url(host or "", port or 0)
+        elif self._session_login is not None:
             return await self._exchange_in_session(self._session_login, body, call, receive)
         if self._handshake is not None:
             try:

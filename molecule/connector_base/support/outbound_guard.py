@@ -17,7 +17,7 @@ from molecule.model.errors import StepError
 from molecule.model.settings import credential_bindings, outbound_grants, outbound_list
 from molecule.model.settings.credential_bindings import BindingPolicy
 from molecule.model.settings.outbound_grants import Grant, Grants
-from molecule.model.settings.outbound_list import Destination, OutboundList, Refusal
+from molecule.model.settings.outbound_list import ANY_URL, Destination, OutboundList, Refusal
 
 _log = structlog.get_logger(__name__)
 
@@ -102,6 +102,11 @@ class OutboundGuard:
             is_internal = address is not None and outbound_list.classify(address) != "public"
             if is_internal and not granted.covers(replace(destination, name=text)):
                 self.check_granted(destination)
+
+    def check_any_url(self, host: str, port: int) -> None:
+        """Raise a permanent `StepError` unless a step may request this host by a whole URL."""
+        if self.granted is not None and not self.granted.covers(ANY_URL):
+            self.check_granted(Destination("host", host, port))
 
     def check_credential(self, reference: str, destination: Destination) -> None:
         """Raise a permanent `StepError` if the secret is bound to other destinations."""

@@ -4,7 +4,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from typing import Final
 
-from molecule.model.settings.outbound_list import Destination
+from molecule.model.settings.outbound_list import ANY_URL, Destination
 
 ANY_SITE: Final = "*"
 """Stands for a site that an expression computes, which can be checked only when sending."""
@@ -15,7 +15,7 @@ VIA_HUB: Final = "trigger.via_hub"
 def is_checked_at_deployment(use: tuple[str, Destination]) -> bool:
     """Return whether the allow list is checked in advance for a step and the site it sends to."""
     step, site = use
-    return site.name != ANY_SITE and step != VIA_HUB
+    return site.name != ANY_SITE and step != VIA_HUB and site != ANY_URL
 
 
 @dataclass(frozen=True, slots=True)

@@ -18,7 +18,7 @@ import orjson
 
 from molecule.model.settings import credential_bindings
 from molecule.model.settings.credential_bindings import entry_of, normalize_reference
-from molecule.model.settings.outbound_list import Destination, OutboundList
+from molecule.model.settings.outbound_list import ANY_URL, Destination, OutboundList
 
 RECORD_KIND: Final = "outbound_grant"
 """Each grant is one replicated record, so that concurrent deployments never conflict."""
@@ -57,6 +57,8 @@ class Grant:
         """The grant in words, such as `host db:5432 with the credential erp`."""
         credential = f" with the credential {self.credential}" if self.credential else ""
         site = f" at the site {self.site}" if self.site else ""
+        if (self.kind, self.name) == (ANY_URL.kind, ANY_URL.name):
+            return f"public internet (by a download's `url`){site}"
         return f"{'path' if self.kind == 'file' else self.kind} {self.name}{credential}{site}"
 
 

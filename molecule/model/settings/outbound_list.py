@@ -60,6 +60,10 @@ class Destination:
         return self.name if self.kind == "host" else f"{self.kind}:{self.name}"
 
 
+ANY_URL: Final = Destination("connector", "any-public-url")
+"""Stands for the hosts of a step whose whole URL comes from its author or its record."""
+
+
 @dataclass(frozen=True, slots=True)
 class Refusal:
     """Why a destination is refused, and the command-line options that would allow it."""
@@ -141,8 +145,8 @@ class OutboundList:
                     return None
                 return Refusal(f"the secret {name}", () if is_listed else ("--secret", name))
             case "connector":
-                if name in self.connectors:
-                    return None
+                if name in self.connectors or destination == ANY_URL:
+                    return None  # A list checks the host of each such URL.
                 problem = f"the connector {name}, whose destinations cannot be checked"
                 if name.startswith(_LISTEN):
                     problem = f"listening on port {name.removeprefix(_LISTEN)}"

@@ -8,7 +8,7 @@ import hashlib
 import os
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
-from itertools import batched
+from itertools import batched, product
 from pathlib import Path
 from typing import Final
 
@@ -24,7 +24,7 @@ from molecule.model.operations.environments import ALLOW_OUTBOUND
 from molecule.model.schemas.access.outbound import NewGrant
 from molecule.model.settings import outbound_grants
 from molecule.model.settings.outbound_grants import RECORDED, Grant, Grants
-from molecule.model.settings.outbound_list import Destination, OutboundList
+from molecule.model.settings.outbound_list import ANY_URL, Destination, OutboundList
 from molecule.node.access.promotion_records import Content
 from molecule.node.access.record_store import RecordKind, RecordStore
 from molecule.node.clocks.time_slices import in_slices
@@ -39,6 +39,8 @@ _CHANGES_PER_COMMIT: Final = 500
 _LISTED_MAX: Final = 10
 _CONNECTION_FILE: Final = b'"connections/'
 """Spares decoding the packages that have no connection."""
+_DOWNLOAD: Final = b"http.download"
+"""Spares compiling the packages that cannot request a whole URL."""
 
 type _Use = tuple[Destination, str, str]
 """A destination, the credential that goes there if any, and the site whose settings name it."""
@@ -257,6 +259,9 @@ class GrantStore:
         found = [(site, resolved.of_connections(site)) async for site in in_slices(sites)]
         if with_stored and parsed.get("routes"):
             found += [(site, await resolved.uses(site, ())) for site in sites]
+        for package, site in product((each for each in packages if _DOWNLOAD in each), sites):
+            receivers = await resolved.receivers(site, package)
+            found.append((site, Uses(tuple(one for one in receivers if one[1] == ANY_URL))))
         # A version of an earlier release may open only as a whole, after its migration.
         if whole := [each for each in packages if not resolved.is_valid_somewhere(each)]:
             found.append(("", await Uses.of_packages(self.sources, whole, settings)))

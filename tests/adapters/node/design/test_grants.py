@@ -2,7 +2,7 @@
 
 import json
 import sqlite3
-from contextlib import closing
+from contextlib import closing, nullcontext
 from dataclasses import replace
 from functools import partial
 
@@ -13,8 +13,11 @@ from aiohttp.test_utils import TestServer
 from molecule.access.grants import Right
 from molecule.access.policy import ADMIN, Actor, ActorKind
 from molecule.cluster.views import outbound_views
-from molecule.model.errors import ApprovalRequired, NotFound
+from molecule.connector_base.support.outbound_guard import OutboundGuard
+from molecule.model.errors import ApprovalRequired, NotFound, StepError
 from molecule.model.operations.declaration.base import ActionOperation, ReadOperation
+from molecule.model.settings.outbound_grants import Grant, Grants
+from molecule.model.settings.outbound_list import ANY_URL
 from molecule.node.actions.resources.outbound_lists import OutboundLists
 from molecule.node.design.connection_checks import ConnectionChecks
 from molecule.node.design.live_tasks import LiveTasks
@@ -343,6 +346,25 @@ async def test_a_computed_url_reaches_an_internal_address_only_once_it_is_grante
     await api("POST environments/dev/outbound/allow", entries)
     assert "COMPLETED" in await run_job()
     assert other.seen == ["/marker"]
+
+
+async def test_a_whole_url_needs_an_administrator_once(deploy, servers, tmp_path):
+    connections = {"place": http(servers[0].url), "out": ("file", {"root": str(tmp_path)})}
+    step = {"type": "http.download", "to_connection": "out", "to": "a"}
+    await deploy(repository(connections, step | {"path": "/a"}))
+
+    with pytest.raises(ApprovalRequired, match="newly reach the public internet"):
+        await deploy(repository(connections, step | {"url": "${link}"}), DEPLOYER)
+    await deploy(repository(connections, step | {"url": "${link}"}))
+    await deploy(repository(connections, step | {"url": "${other}"}), DEPLOYER)
+
+
+@pytest.mark.parametrize("is_granted", [False, True])
+def test_a_draft_cannot_request_a_whole_url_without_that_grant(is_granted):
+    guard = OutboundGuard("dev")
+    guard.granted = Grants([Grant.of(ANY_URL)] * is_granted)
+    with nullcontext() if is_granted else pytest.raises(StepError, match="no grant for the host"):
+        guard.check_any_url("files.example.com", 443)
 
 
 async def test_attach_opens_only_a_granted_file(api, deploy, working, tmp_path):
