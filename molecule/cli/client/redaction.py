@@ -69,6 +69,7 @@ _SECRET_PATTERNS: Final = (
     ),
 )
 _REDACTED: Final = "[redacted]"
+_CODE: Final = re.compile(r"[a-z_]*")
 _LOG_FIELDS: Final = frozenset(
     {
         *("ts", "level", "logger", "msg", "node", "role", "process", "version", "execution"),
@@ -112,8 +113,11 @@ def redact_free_text(value: Any) -> Any:
 
 
 def redact_log_line(fields: View) -> View:
-    """Keep only a log line's built-in fields, dropping those written by `log` steps."""
-    return {name: value for name, value in fields.items() if name in _LOG_FIELDS}
+    """Keep only a log line's built-in fields. A reason in words may quote a file or a record."""
+    kept = {name: value for name, value in fields.items() if name in _LOG_FIELDS}
+    if not _CODE.fullmatch(str(kept.get("reason", ""))):
+        kept["reason"] = _REDACTED
+    return kept
 
 
 def redact_secrets(text: str) -> str:

@@ -50,6 +50,12 @@ def test_a_line_that_a_process_logged_says_only_that_it_did() -> None:
     assert redaction.redact_log_line(line) == {"msg": "log", "execution": "e1"}
 
 
+def test_a_log_line_keeps_its_reason_only_if_that_is_a_code() -> None:
+    lines = [{"reason": "node_lost"}, {"reason": f"{CANARY}.csv: the header repeats a name"}]
+    reasons = [redaction.redact_log_line(line)["reason"] for line in lines]
+    assert reasons == ["node_lost", "[redacted]"]
+
+
 def test_logs_of_one_folder_all_go_along_also_with_the_times_of_the_journal(
     tmp_path: Path,
 ) -> None:
