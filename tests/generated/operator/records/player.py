@@ -80,7 +80,8 @@ class Player(Commands):
             if self.job.seed % 2:  # In the other histories, the operator is faster than the leader.
                 await self.node.close_covered_failures()
             is_idle = index == self.node.node.state.index
-            if self.job.feed == "queue":  # An item waits in the queue for its predecessor.
+            # An item waits in the queue, and a file in its folder, for its predecessors.
+            if self.job.feed in ("queue", "file lines"):
                 await self.source.poll()
                 is_idle &= self.source.was_skipped
             if is_idle and not (self._is_finishing and await self.decide(RECORDS)):
