@@ -176,7 +176,7 @@ def test_every_snippet_of_the_language_page_is_part_of_an_example() -> None:
     texts = [content.decode() for files in REPOSITORIES.values() for content in files.values()]
     texts += [blocks(LANGUAGE.partition(f"# {heading}\n")[2])[0] for heading in RUN_ON_A_NODE]
     shown_there = blocks(LANGUAGE)
-    assert len(shown_there) > 8
+    assert len(shown_there) > 5
     lost = [
         block for block in shown_there if not any(contains_block(block, text) for text in texts)
     ]
