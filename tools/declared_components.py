@@ -1,6 +1,7 @@
-"""Generate the tables of releases and extras from the specs of the built-in components.
+"""Generate the tables of releases, extras and locations of the built-in components.
 
 The cluster's rules and the model need these facts, but their layers may not import components.
+Commands need the locations to import only the components that they use.
 """
 
 import json
@@ -25,11 +26,42 @@ _HEAD: Final = '''"""The releases and extras that the built-in components declar
 
 from typing import Final
 '''
+_INDEX_MODULE: Final = "molecule/component/built_in_index.py"
+_INDEX_HEAD: Final = '''"""The class of each built-in component.
+
+A command uses this index to import only the components that a repository names.
+
+`./dev docs` generates this file. Do not edit it.
+"""
+
+# ruff: noqa: E501
+# fmt: off
+from typing import Final
+'''
 
 
 def files() -> dict[str, str]:
-    """Return the content of the generated module, by path."""
-    return {_MODULE: source(built_in_components())}
+    """Return the content of the generated modules, by path."""
+    registry = built_in_components()
+    return {_MODULE: source(registry), _INDEX_MODULE: index_source(registry)}
+
+
+def index_source(registry: Registry) -> str:
+    """Return the generated index of these components."""
+    classes: dict[str, Mapping[str, Any]] = {
+        "STEPS": {name: one.build for name, one in registry.steps.items()},
+        "CONNECTORS": {name: one.build for name, one in registry.connectors.items()},
+        "TRIGGERS": {name: one.build for name, one in registry.triggers.items()},
+        "PROTOCOLS": {name: type(one) for name, one in registry.protocols.items()},
+        "PROFILE_PROTOCOLS": {name: type(one) for name, one in registry.profile_protocols.items()},
+    }
+    tables = {
+        f"{table}: Final[dict[str, str]]": {
+            name: f"{cls.__module__}:{cls.__qualname__}" for name, cls in by_name.items()
+        }
+        for table, by_name in classes.items()
+    }
+    return _module(_INDEX_HEAD, tables)
 
 
 def source(registry: Registry) -> str:
@@ -43,7 +75,11 @@ def source(registry: Registry) -> str:
             name: spec.extra for name, spec in _connectors(registry) if spec.extra
         },
     }
-    parts = [_HEAD]
+    return _module(_HEAD, tables)
+
+
+def _module(head: str, tables: Mapping[str, Mapping[Any, Any]]) -> str:
+    parts = [head]
     for name, table in tables.items():
         rows = "".join(f"    {key!r}: {value!r},\n" for key, value in sorted(table.items()))
         body = f"\n{rows}" if rows else ""
@@ -210,4 +246,5 @@ def _project() -> Any:
 
 
 if __name__ == "__main__":
-    (ROOT / _MODULE).write_text(source(built_in_components()), encoding="utf-8")
+    for path, content in files().items():
+        (ROOT / path).write_text(content, encoding="utf-8")

@@ -20,7 +20,7 @@ from molecule.boomi.translation import (
     unread_findings,
 )
 from molecule.boomi.values import FUNCTIONS
-from molecule.component.registry import discover
+from molecule.component.registry import discover_lazily
 from molecule.definition import package
 from molecule.definition.resources import forwarded_rows
 from molecule.definition.syntax import keywords
@@ -94,7 +94,7 @@ def _accept_repeats(
 ) -> None:
     """Accept each risk that Boomi has too, such as a write for which the export names no key."""
     files = {path: text.encode() for path, text in translation.files.items()}
-    read = package.read(files, discover(extensions=False))
+    read = package.read(files, discover_lazily(extensions=False))
     uses = {str(name): forwarded_rows.of_process(one) for name, one in read.definitions.items()}
     for refusal in dict.fromkeys((*read.refusals(), *forwarded_rows.refusals(uses))):
         if not refusal.code:

@@ -23,6 +23,7 @@ from molecule.cli.client.failures import ExitCode, Failure, from_context_error, 
 from molecule.client.errors import ContextError
 from molecule.model import error_text
 from molecule.model.errors import MoleculeError
+from molecule.support import quick_start
 
 _FORMAT_FLAGS: Final = ("--json", "--yaml")
 """Flags that users often try instead of `-o json` or `-o yaml`."""
@@ -350,7 +351,11 @@ app["--help"].group = app["--version"].group = _group
 def main(tokens: Sequence[str] | None = None) -> int:
     """Run one command and return its exit code, without raising or printing a traceback."""
     _ensure_streams()
-    code = _run(sys.argv[1:] if tokens is None else list(tokens))
+    if tokens is None:
+        with quick_start.whole_program():
+            code = _run(sys.argv[1:])
+    else:
+        code = _run(list(tokens))
     # Flush now, because Python overrides the exit code if its own final flush fails.
     for stream in (sys.stdout, sys.stderr):
         _flush(stream)

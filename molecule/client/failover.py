@@ -7,9 +7,8 @@ later error of that request is definite.
 import uuid
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Any, Final, Generic, TypeVar
+from typing import TYPE_CHECKING, Any, Final, Generic, TypeVar
 
-import httpx2
 import orjson
 
 from molecule.client.errors import (
@@ -22,6 +21,9 @@ from molecule.client.errors import (
 )
 from molecule.model.codec import lossless_json
 
+if TYPE_CHECKING:
+    import httpx2
+
 Model_co = TypeVar("Model_co", covariant=True, default=Any)
 """The declared type of a response body. Nothing validates it at run time."""
 
@@ -30,7 +32,6 @@ _FAILOVER_CODES: Final = frozenset(
 )
 _NOT_SERVED: Final = "nothing is served at "
 """Prefix of the problem detail that nodes return for an unknown path."""
-_NEVER_SENT: Final = (httpx2.ConnectError, httpx2.ConnectTimeout, httpx2.PoolTimeout)
 
 
 @dataclass(frozen=True, slots=True)
@@ -86,8 +87,10 @@ class Failover:
 
     def record_error(self, url: str, error: httpx2.RequestError) -> None:
         """Record an attempt that got no response."""
+        import httpx2  # Commands that need no cluster import this module too.
+
         reason = f"{url}: {str(error) or type(error).__name__}"
-        if not isinstance(error, _NEVER_SENT):
+        if not isinstance(error, httpx2.ConnectError | httpx2.ConnectTimeout | httpx2.PoolTimeout):
             if not self._call.is_repeatable:
                 raise self._finish(ConnectionLost(self._call.action, reason)) from None
             self._may_have_applied = self._is_change

@@ -10,10 +10,10 @@ from copy import copy
 from typing import Any, Final
 
 from molecule.component.sort_key import SortKey
-from molecule.config import Limits
 from molecule.expression.expression import Expression, Expressions
 from molecule.expression.template import Template
 from molecule.model.errors import InvalidConfig, invariant
+from molecule.model.settings.limits import Limits
 
 _DEFAULT_LIMITS: Final = Limits()
 

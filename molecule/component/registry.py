@@ -4,6 +4,9 @@ Built-in components are found by scanning packages. Extensions are found through
 `molecule.components` entry point group. The decorators only attach a declaration to a class, so
 importing a module registers nothing; each program builds its own `Registry`.
 
+A worker imports every component when it starts, because an upgrade may replace the files while it
+runs. A command imports only the components that it uses, and finds them in `built_in_index.py`.
+
 A type name can be registered only once. One class can implement several components, such as the
 same operation for two connectors.
 """
@@ -12,18 +15,21 @@ import importlib
 import pkgutil
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
-from functools import cache
+from functools import cache, partial
 from importlib.metadata import EntryPoint, entry_points
+from itertools import chain
 from types import ModuleType
 from typing import Any, Final, Literal
 
+from molecule.component import built_in_index
 from molecule.component.imported_api import ApiProtocol, Profile, ProfileProtocol
+from molecule.component.lazy_table import LazyTable, Table, loaded_values
 from molecule.component.spec import ConnectorSpec, Spec
-from molecule.config import Limits
 from molecule.expression.engine import Engine
 from molecule.expression.engine_factory import create_engine
 from molecule.model.errors import InvalidConfig, UnknownComponent
 from molecule.model.settings import node_software
+from molecule.model.settings.limits import Limits
 
 BUILT_IN: Final = ("molecule.steps", "molecule.connectors", "molecule.triggers")
 ENTRY_POINT_GROUP: Final = node_software.ENTRY_POINT_GROUP
@@ -153,17 +159,17 @@ def _make_decorator[Class: type[Any]](
 class Registry:
     """The available components by kind and type. It is filled once and then only read."""
 
-    steps: dict[str, Component] = field(default_factory=dict)
+    steps: Table[Component] = field(default_factory=dict)
     """Steps and operations: every valid `type:` in a list of steps."""
-    connectors: dict[str, Component] = field(default_factory=dict)
-    triggers: dict[str, Component] = field(default_factory=dict)
+    connectors: Table[Component] = field(default_factory=dict)
+    triggers: Table[Component] = field(default_factory=dict)
     expressions: Engine = field(default_factory=lambda: create_engine("process", Limits()))
     """The expression engine that compiles the expressions in all component configurations."""
     extension_modules: set[str] = field(default_factory=set)
     """The modules that the entry points of the installed extensions name."""
-    protocols: dict[str, ApiProtocol] = field(default_factory=dict)
+    protocols: Table[ApiProtocol] = field(default_factory=dict)
     """The protocols of imported connectors, by name."""
-    profile_protocols: dict[str, ProfileProtocol] = field(default_factory=dict)
+    profile_protocols: Table[ProfileProtocol] = field(default_factory=dict)
     """The protocols of profiles, by connector."""
     profiles: Mapping[str, Profile] = field(default_factory=dict)
     """The profiles of one repository, by the name of their connector."""
@@ -198,7 +204,8 @@ class Registry:
         connector = self.connectors.get(added.connector)
         if connector is None:
             return
-        for one in list(self.components()) if added is connector else [added]:
+        tables = (self.steps, self.connectors, self.triggers)
+        for one in chain(*map(loaded_values, tables)) if added is connector else [added]:
             if one.connector == connector.type:
                 inherited = replace(one, connector_since=connector.spec.since)
                 self._table_for(one.kind)[one.type] = inherited
@@ -206,8 +213,8 @@ class Registry:
     def _remove_built_in_users(self, connector_type: str) -> None:
         """Remove the built-in operations and triggers of a connector that is being replaced."""
         for table in (self.steps, self.triggers):
-            for type_, component in list(table.items()):
-                if type_.partition(".")[0] == connector_type and _is_replaceable(component):
+            for type_ in list(table):
+                if type_.partition(".")[0] == connector_type and _is_replaceable(table[type_]):
                     del table[type_]
 
     def add_module(self, module: ModuleType) -> None:
@@ -238,7 +245,7 @@ class Registry:
         for table in (self.steps, self.connectors, self.triggers):
             yield from (table[type_] for type_ in sorted(table))
 
-    def _table_for(self, kind: Kind) -> dict[str, Component]:
+    def _table_for(self, kind: Kind) -> Table[Component]:
         if kind == "connector":
             return self.connectors
         return self.triggers if kind == "trigger" else self.steps
@@ -277,11 +284,48 @@ def discover(
     registry.protocols.update(scanned.protocols)
     registry.profile_protocols.update(scanned.profile_protocols)
     if extensions:
-        for point in entry_points(group=ENTRY_POINT_GROUP):
-            loaded = _load_extension(point)
-            registry.extension_modules.add(point.module)
-            registry.add_module(loaded) if isinstance(loaded, ModuleType) else registry.add(loaded)
+        _add_extensions(registry)
     return registry
+
+
+def discover_lazily(*, extensions: bool = True, expressions: Engine | None = None) -> Registry:
+    """Return what `discover` returns, but import each built-in component on its first use."""
+    registry = Registry(
+        LazyTable.of(built_in_index.STEPS, partial(_import_component, ("step", "operation"))),
+        LazyTable.of(built_in_index.CONNECTORS, partial(_import_component, ("connector",))),
+        LazyTable.of(built_in_index.TRIGGERS, partial(_import_component, ("trigger",))),
+        expressions or create_engine("process", Limits()),
+        protocols=LazyTable.of(built_in_index.PROTOCOLS, _import_protocol),
+        profile_protocols=LazyTable.of(built_in_index.PROFILE_PROTOCOLS, _import_protocol),
+    )
+    if extensions:
+        _add_extensions(registry)
+    return registry
+
+
+def built_in_connector(type_: str) -> Component | None:
+    """Return the built-in connector of this type, even if an extension has replaced it."""
+    location = built_in_index.CONNECTORS.get(type_)
+    return _import_component(("connector",), type_, location) if location else None
+
+
+@cache
+def _import_component(kinds: tuple[Kind, ...], type_: str, location: str) -> Component:
+    declared: tuple[Component, ...] = pkgutil.resolve_name(location).__dict__[_MARK]
+    component = next(one for one in declared if one.kind in kinds and one.type == type_)
+    owner = component if component.kind == "connector" else built_in_connector(component.connector)
+    return replace(component, connector_since=owner.spec.since) if owner else component
+
+
+def _import_protocol(_name: str, location: str) -> Any:
+    return pkgutil.resolve_name(location)()
+
+
+def _add_extensions(registry: Registry) -> None:
+    for point in entry_points(group=ENTRY_POINT_GROUP):
+        loaded = _load_extension(point)
+        registry.extension_modules.add(point.module)
+        registry.add_module(loaded) if isinstance(loaded, ModuleType) else registry.add(loaded)
 
 
 @cache

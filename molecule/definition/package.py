@@ -16,7 +16,6 @@ import orjson
 
 from molecule.component.contract import Table
 from molecule.component.registry import Registry
-from molecule.config import Limits
 from molecule.definition.analysis.record_safety import (
     guarantees,
     key_names,
@@ -81,6 +80,7 @@ from molecule.migrations import process_packages
 from molecule.model.errors import DamagedData, Finding, InvalidConfig, InvalidInput, InvalidProcess
 from molecule.model.naming.ids import VersionId
 from molecule.model.settings.connection_gate_policy import GatePolicy
+from molecule.model.settings.limits import Limits
 
 _FORMAT: Final = 1
 _LIMITS: Final = Limits()

@@ -1,8 +1,8 @@
 """Create an expression engine with the built-in functions."""
 
-from molecule.config import Limits
 from molecule.expression.engine import BUILT_IN, Engine
 from molecule.expression.evaluator.library import Library
+from molecule.model.settings.limits import Limits
 
 
 def create_engine(name: str, limits: Limits) -> Engine:

@@ -35,7 +35,7 @@ from molecule.model.codec import lossless_json
 from molecule.model.document import Document
 from molecule.model.types.field_types import ESCAPED_TEXT
 
-INVALID_XML_CHARACTER: Final = re.compile("[^\t\n\r\x20-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]")
+INVALID_XML_CHARACTER: Final = re.compile("[\0-\x08\x0b\x0c\x0e-\x1f\ud800-\udfff\ufffe\uffff]")
 """Matches characters that XML 1.0 forbids even when they are escaped."""
 _QUOTED: Final = re.compile(r'"(?:\\.|[^"\\])*"', re.DOTALL)
 _TAG: Final = r"""<[A-Za-z_\0](?:"[^"]*"|'[^']*'|[^"'>])*+"""

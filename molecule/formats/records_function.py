@@ -4,7 +4,6 @@ from collections.abc import Mapping
 from functools import partial
 from typing import Any, Final
 
-from molecule.config import Limits
 from molecule.expression.custom_function import (
     Function,
     function_error,
@@ -13,6 +12,7 @@ from molecule.expression.custom_function import (
 )
 from molecule.formats.schemas.json_schema import Schema
 from molecule.model.errors import InvalidConfig
+from molecule.model.settings.limits import Limits
 
 _FORMATS: Final = ("csv", "fixed_width", "xml", "x12", "edifact", "hl7", "mt940", "json_lines")
 _SCHEMA_NAME: Final = "the name of a schema, in quotes"

@@ -14,12 +14,12 @@ from typing import Any, Final, NamedTuple
 
 import yaml
 
-from molecule.config import Limits
 from molecule.definition.syntax import removed_settings, yaml_editing
 from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.safe_yaml import YamlNode, load
 from molecule.migrations import process_settings, text_formulas
 from molecule.migrations.process_settings import RENAMED, SETTINGS, Part, Setting, Value
+from molecule.model.settings.limits import Limits
 from molecule.support import sql_tokens
 
 # A stored file has passed the limits of its own cluster, which may be higher than the defaults.

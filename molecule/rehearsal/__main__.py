@@ -1,5 +1,9 @@
 """Read a test request as JSON from standard input, and write the report to standard output."""
 
+# First, to keep unneeded modules from loading.
+from molecule.telemetry import startup_tuning  # noqa: F401
+
+# isort: split
 import asyncio
 import base64
 import contextlib
@@ -8,14 +12,17 @@ from dataclasses import asdict
 
 import orjson
 
-from molecule.component.registry import discover
-from molecule.config import Limits
-from molecule.model.codec import lossless_json
-from molecule.rehearsal import suite
+from molecule.support import quick_start
 
 
 def main() -> int:
     """Run the request `{files: {path: base64}, only, crash_everywhere}` and print its report."""
+    # These are imported late, so that `quick_start` applies to them.
+    from molecule.component.registry import discover_lazily
+    from molecule.model.codec import lossless_json
+    from molecule.model.settings.limits import Limits
+    from molecule.rehearsal import suite
+
     request = orjson.loads(sys.stdin.buffer.read())
     files = {path: base64.b64decode(content) for path, content in request["files"].items()}
     # A log line or a plug-in's `print` would corrupt the report.
@@ -23,7 +30,7 @@ def main() -> int:
         report = asyncio.run(
             suite.run(
                 files,
-                discover(),
+                discover_lazily(),
                 Limits(),
                 only=request.get("only", ""),
                 crash_everywhere=request.get("crash_everywhere", False),
@@ -34,4 +41,6 @@ def main() -> int:
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    with quick_start.whole_program():
+        code = main()
+    sys.exit(code)

@@ -12,7 +12,7 @@ from collections.abc import Collection, Mapping
 
 import orjson
 
-from molecule.component.registry import Registry, discover
+from molecule.component.registry import Registry, discover_lazily
 from molecule.config import Limits
 from molecule.definition import package as packages
 from molecule.definition.authoring.lint import lint
@@ -79,7 +79,7 @@ def main() -> int:
     request = orjson.loads(sys.stdin.buffer.read())
     tests = {path: base64.b64decode(content) for path, content in request["files"].items()}
     limits = Limits.model_validate(request["limits"])
-    registry = discover(expressions=create_engine("process", limits))
+    registry = discover_lazily(expressions=create_engine("process", limits))
     problems = [
         problem
         for package in request["packages"]

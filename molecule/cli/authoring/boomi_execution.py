@@ -13,7 +13,7 @@ from molecule.boomi.verification.execution_case import CaseBuilder, Documents
 from molecule.boomi.verification.execution_documents import SIZE_HINT, read_documents
 from molecule.cli.client import output, repository_files
 from molecule.cli.client.failures import Failure
-from molecule.component.registry import discover
+from molecule.component.registry import discover_lazily
 from molecule.config import Limits
 from molecule.definition import package
 from molecule.definition.process.model import ProcessDefinition
@@ -117,7 +117,7 @@ def _read_process(
     """Return a process and the environment values that it uses. Other processes may be invalid."""
     files = repository_files.read(folder)
     texts = {path: content.decode(errors="replace") for path, content in files.items()}
-    repository = package.read(files, discover(), Limits(findings_max=100_000))
+    repository = package.read(files, discover_lazily(), Limits(findings_max=100_000))
     if process not in repository.definitions:
         if (path := f"processes/{process}.yaml") not in files:
             hint = did_you_mean(process, repository.definitions)

@@ -12,7 +12,7 @@ from molecule.boomi.verification import assessment, report
 from molecule.cli.authoring.boomi_execution import boomi_execution
 from molecule.cli.client import file_names, output
 from molecule.cli.client.failures import Failure
-from molecule.component.registry import discover
+from molecule.component.registry import discover_lazily
 from molecule.config import Limits
 
 app = App(name="import", help="Translate another product's integrations into process files.")
@@ -38,7 +38,7 @@ def boomi(
         translation = repository.translate(*read_export(path))
     except ExportError as error:
         raise Failure(str(error), why=error.why, hint=error.hint) from None
-    assessed = assessment.assess(translation, discover(), Limits())
+    assessed = assessment.assess(translation, discover_lazily(), Limits())
     translation.files[repository.REPORT_FILE] = report.render(assessed, translation.entries)
     file_names.check(translation.files)
     files = {folder / name: text.encode() for name, text in sorted(translation.files.items())}

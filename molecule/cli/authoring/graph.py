@@ -9,7 +9,7 @@ from molecule.cli.client import output, repository_files, version_lookup
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.options import SHARED, CommonOptions
 from molecule.client import routes
-from molecule.component.registry import discover
+from molecule.component.registry import discover_lazily
 from molecule.config import Limits
 from molecule.definition.authoring.mermaid import flowchart
 from molecule.definition.imported.components import ImportedConnectors
@@ -54,7 +54,7 @@ def graph(
     else:
         file = _find(index, process)
         content = files[file]
-    registry = ImportedConnectors.of(files, discover()).registry()
+    registry = ImportedConnectors.of(files, discover_lazily()).registry()
     parsed = parse_process(content, file, registry, limits, processes=index)
     if parsed.definition is None:
         raise Failure(

@@ -11,7 +11,7 @@ from cyclopts import Parameter
 
 from molecule.cli.client import output, repository_files
 from molecule.cli.client.failures import Failure
-from molecule.component.registry import discover
+from molecule.component.registry import discover_lazily
 from molecule.config import Limits
 from molecule.definition import package
 from molecule.definition.process.parser import LANGUAGE_VERSION
@@ -43,7 +43,7 @@ def upgrade(
         and (migrated := process_files.migrate(path, texts, urls=urls)).changes
     }
     contents = {path: one.text.encode() for path, one in upgraded.items()}
-    remaining = package.read(files | contents, discover(), Limits()).findings
+    remaining = package.read(files | contents, discover_lazily(), Limits()).findings
     for path, content in () if dry_run else contents.items():
         _replace(folder / path, content)
     if form == "table":

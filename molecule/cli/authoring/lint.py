@@ -1,5 +1,9 @@
 """The `molecule process lint` and `schema` commands, which need no cluster."""
 
+# First, to keep unneeded modules from loading.
+from molecule.telemetry import startup_tuning  # noqa: F401
+
+# isort: split
 from collections.abc import Iterator
 from dataclasses import asdict
 from pathlib import Path
@@ -9,14 +13,12 @@ from cyclopts import Parameter
 
 from molecule.cli.client import output, repository_files
 from molecule.cli.client.failures import ExitCode
-from molecule.component.registry import discover
-from molecule.config import Limits
-from molecule.definition.authoring import case_file_schema, schema_file_schema
+from molecule.component.registry import discover_lazily
 from molecule.definition.authoring.lint import LintResult
 from molecule.definition.authoring.lint import lint as look_at
-from molecule.definition.authoring.process_schema import process_schema
 from molecule.definition.imported.components import ImportedConnectors
 from molecule.model.errors import Finding
+from molecule.model.settings.limits import Limits
 
 
 def lint(
@@ -35,7 +37,7 @@ def lint(
     form: output.OutputOption = "table",
 ) -> int:
     """Check a repository for errors and likely mistakes. No cluster is needed."""
-    result = look_at(repository_files.read(folder), discover(), Limits(), environment)
+    result = look_at(repository_files.read(folder), discover_lazily(), Limits(), environment)
     if form == "table":
         for line in format_findings(result, folder):
             print(line)
@@ -66,12 +68,17 @@ def schema(
     ] = Path(),
 ) -> None:
     """Print the JSON Schema of process, test or schema files, for completion in editors."""
+    from molecule.definition.authoring import case_file_schema, schema_file_schema
+    from molecule.definition.authoring.process_schema import process_schema
+
     others = {"tests": case_file_schema.schema, "schemas": schema_file_schema.schema}
     if of in others:
         output.show(others[of](), form="json")
         return
     files = repository_files.read(folder, needs_processes=False)
-    output.show(process_schema(ImportedConnectors.of(files, discover()).registry()), form="json")
+    output.show(
+        process_schema(ImportedConnectors.of(files, discover_lazily()).registry()), form="json"
+    )
 
 
 def format_findings(result: LintResult, folder: Path) -> Iterator[str]:

@@ -12,7 +12,7 @@ from molecule.cli.client import output, repository_files
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.options import SHARED, CommonOptions
 from molecule.client import routes
-from molecule.component.registry import discover
+from molecule.component.registry import discover_lazily
 from molecule.definition import package
 from molecule.definition.imported import file_writer
 from molecule.formats.preview import Preview, Settings, Source, read_values
@@ -103,7 +103,7 @@ def _load(name: str, files: Mapping[str, bytes]) -> NamedSchema:
 
 def _local(files: Mapping[str, bytes]) -> Iterator[dict[str, Any]]:
     users: dict[str, list[str]] = {name: [] for name in schema_files.names_in(files)}
-    for process, definition in package.read(files, discover()).definitions.items():
+    for process, definition in package.read(files, discover_lazily()).definitions.items():
         for used in definition.schemas:
             users.setdefault(used.name, []).append(process)
     for name, processes in users.items():

@@ -105,13 +105,13 @@ def _stored_side(cluster: ClusterClient, process_view: "ProcessShape", reference
 
 def _folder_side(process: str, folder: Path) -> DiffSide:
     """Build the process from a repository folder. No environment is needed for that."""
-    from molecule.component.registry import discover
+    from molecule.component.registry import discover_lazily
     from molecule.config import Limits
     from molecule.definition import package, version_description
     from molecule.model.naming.ids import ProcessName
 
     files, name, limits = repository_files.read(folder), ProcessName(process), Limits()
-    read = package.read(files, discover(), limits)
+    read = package.read(files, discover_lazily(), limits)
     if name not in read.definitions:
         errors = "\n".join(
             repository_files.format_finding(entry, folder) for entry in read.findings

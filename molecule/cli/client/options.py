@@ -7,19 +7,21 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
-from typing import Annotated
+from typing import TYPE_CHECKING, Annotated
 
 from cyclopts import Parameter
 
 from molecule.cli.client import output
-from molecule.cli.client.api_client import ApiRequest, ClusterClient
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.output import OutputFormat
 from molecule.client import context_file
 from molecule.client.context_file import Context
-from molecule.client.failover import Model_co
+from molecule.client.failover import ApiRequest, Model_co
 from molecule.client.generated_keys import KEYS
 from molecule.definition.syntax import durations
+
+if TYPE_CHECKING:
+    from molecule.cli.client.api_client import ClusterClient
 
 
 @Parameter(name="*")
@@ -48,6 +50,9 @@ class CommonOptions:
 
     def cluster(self, *, allow_expired: bool = False) -> ClusterClient:
         """Return a client for the selected context, optionally accepting expired certificates."""
+        # Commands that need no cluster share these options, and should not load the HTTP library.
+        from molecule.cli.client.api_client import ClusterClient
+
         return ClusterClient(
             context_file.find(self.context, start=Path.cwd()),
             allow_expired=allow_expired,

@@ -17,12 +17,14 @@ import tempfile
 from collections.abc import Iterator
 from itertools import accumulate
 from pathlib import Path
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
-from molecule.config import NodeConfig
 from molecule.model.naming.members_file import FILE as MEMBERS
 from molecule.model.runtime.storage_cipher import KEY_FILE
 from molecule.support import recent_log
+
+if TYPE_CHECKING:
+    from molecule.config import NodeConfig
 
 REFUSED: Final = "belongs to the node; connections cannot access its keys, tokens, data or backups"
 IN_DATA: Final = (

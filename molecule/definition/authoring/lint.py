@@ -10,7 +10,6 @@ from pathlib import PurePosixPath
 from typing import Final
 
 from molecule.component.registry import Registry
-from molecule.config import Limits
 from molecule.definition import package
 from molecule.definition.analysis import step_roles
 from molecule.definition.analysis.record_safety import own_source, turns
@@ -27,6 +26,7 @@ from molecule.definition.syntax.findings import Advisory, Findings, OptionalAdvi
 from molecule.definition.syntax.safe_yaml import YamlNode, all_nodes, load
 from molecule.model.effect import Effect
 from molecule.model.errors import Finding
+from molecule.model.settings.limits import Limits
 from molecule.model.types.shapes import UNKNOWN
 
 _SCANNED_FOLDERS: Final = ("processes", "connections", "environments")

@@ -7,13 +7,13 @@ from typing import Any, Final
 from molecule.component.config import Config
 from molecule.component.imported_api import ACTIONS, Profile
 from molecule.component.spec import Field
-from molecule.config import Limits
 from molecule.definition.imported.profile_sections import RECORD_ONLY, with_defaults
 from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.safe_yaml import as_node
 from molecule.definition.syntax.value_reader import ValueReader
 from molecule.expression.engine import Engine
 from molecule.model.errors import InvalidConfig
+from molecule.model.settings.limits import Limits
 
 _PARAMETER: Final = re.compile(r"\$\{\s*params\.(\w+)\s*\}")
 _SHARED: Final = ("headers", "error_if", "retry_if", "error_reason", "types", "list_styles")

@@ -14,7 +14,6 @@ from molecule.component.listener_protocols import ListeningTrigger
 from molecule.component.registry import Registry
 from molecule.component.spec import Spec
 from molecule.component.triggering import PER_MESSAGE
-from molecule.config import Limits
 from molecule.definition.analysis import (
     key_sources,
     later_writes,
@@ -78,6 +77,7 @@ from molecule.definition.syntax.safe_yaml import YamlNode, load
 from molecule.definition.syntax.value_reader import ValueReader
 from molecule.model.errors import Finding, UnknownComponent
 from molecule.model.naming.ids import ProcessName
+from molecule.model.settings.limits import Limits
 
 LANGUAGE_VERSION: Final = 2
 PROCESS_NAME: Final = re.compile(r"[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?")

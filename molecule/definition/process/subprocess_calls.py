@@ -11,7 +11,6 @@ from dataclasses import dataclass, field
 from pathlib import PurePosixPath
 from typing import Any, Final
 
-from molecule.config import Limits
 from molecule.definition.process.model import StepNode
 from molecule.definition.process.step_scope import ParseSteps, StepScope
 from molecule.definition.syntax import keywords
@@ -19,6 +18,7 @@ from molecule.definition.syntax.findings import Findings, did_you_mean
 from molecule.definition.syntax.ignored_files import process_hint
 from molecule.definition.syntax.safe_yaml import YamlNode, load
 from molecule.definition.syntax.value_reader import ValueReader
+from molecule.model.settings.limits import Limits
 
 CALLED_TRIGGER: Final = keywords.CALLED_TRIGGER
 PROCESS: Final = "process"

@@ -12,7 +12,6 @@ from molecule.component.listener_protocols import AdmittingTrigger, ListenerSett
 from molecule.component.registry import Component
 from molecule.component.spec import ConnectorSpec, FieldKind
 from molecule.component.triggering import TRIGGER_PROPERTY, DefaultOrder, Stamp
-from molecule.config import Limits
 from molecule.data.record_journal.journal import key_digest
 from molecule.definition.analysis.record_safety import (
     kept_turns,
@@ -37,6 +36,7 @@ from molecule.model.naming.ids import ProcessName, VersionId
 from molecule.model.runtime.versions import version_traits
 from molecule.model.runtime.versions.guarantee_lines import GuaranteeLine
 from molecule.model.settings.connection_gate_policy import NO_GATE, GatePolicy
+from molecule.model.settings.limits import Limits
 
 
 @dataclass(frozen=True, slots=True)

@@ -11,7 +11,6 @@ from typing import Any
 
 from molecule.component.registry import Component, Registry
 from molecule.component.spec import ConnectorSpec, FieldKind
-from molecule.config import Limits
 from molecule.definition.process import gate_settings
 from molecule.definition.resources import unprotected_credentials
 from molecule.definition.resources.build_results import Connection, Environment
@@ -24,6 +23,7 @@ from molecule.definition.syntax.value_reader import ValueReader
 from molecule.model.errors import InvalidConfig, UnknownComponent
 from molecule.model.hybrid.link_call_types import HUB
 from molecule.model.settings.connection_gate_policy import GatePolicy
+from molecule.model.settings.limits import Limits
 
 _CONNECTION_FIELDS = (
     "connection",

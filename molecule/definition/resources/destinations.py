@@ -10,7 +10,7 @@ from typing import Final
 from molecule.component.capabilities import capabilities_of
 from molecule.component.config import Config
 from molecule.component.network import Network, of_url, optional_text
-from molecule.component.registry import Component, built_in_components
+from molecule.component.registry import Component, built_in_components, built_in_connector
 from molecule.component.spec import ConnectorSpec, FieldKind
 from molecule.definition.resources.build_results import Connection
 from molecule.model.errors import BrokenInvariant
@@ -55,7 +55,7 @@ def assumed_network(connection: Connection) -> Network | None:
     """
     if connection.spec.network is not None:
         return None
-    built_in = built_in_components().connectors.get(connection.connector.type)
+    built_in = built_in_connector(connection.connector.type)
     spec = built_in.spec if built_in else None
     if not isinstance(spec, ConnectorSpec) or spec.since:
         return None

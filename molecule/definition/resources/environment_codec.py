@@ -10,7 +10,6 @@ from typing import Any
 import orjson
 
 from molecule.component.registry import Registry
-from molecule.config import Limits
 from molecule.definition.resources.build_results import Connection, Environment
 from molecule.definition.resources.connection_and_environment_files import (
     read_connection,
@@ -22,6 +21,7 @@ from molecule.migrations import environment_settings
 from molecule.model.alerting.notification_routes import Route, routes_from_settings
 from molecule.model.codec import lossless_json, stored_settings
 from molecule.model.errors import DamagedData, InvalidProcess, NotFound
+from molecule.model.settings.limits import Limits
 from molecule.model.types.exact_number import unspelled
 
 

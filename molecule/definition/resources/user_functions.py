@@ -11,7 +11,6 @@ from dataclasses import replace
 from typing import Any, Final
 
 from molecule.component.registry import Registry
-from molecule.config import Limits
 from molecule.definition.syntax import keywords, misread_conversions
 from molecule.definition.syntax.findings import Findings
 from molecule.expression import source_tree
@@ -27,6 +26,7 @@ from molecule.expression.script_function import (
 from molecule.expression.source_tree import Form
 from molecule.formats import records_function
 from molecule.model.errors import Finding, InvalidConfig
+from molecule.model.settings.limits import Limits
 
 _SUFFIXES: Final = (".jsonata", ".js")
 _NAME: Final = re.compile(r"[A-Za-z][A-Za-z0-9_]*")

@@ -16,8 +16,8 @@ from typing import Any, Final, Literal
 
 import yaml
 
-from molecule.config import Limits
 from molecule.definition.syntax.findings import Findings
+from molecule.model.settings.limits import Limits
 from molecule.model.types.exact_number import SAFE_INTEGER_MAX, exact_fraction, exact_integer
 
 Kind = Literal["map", "list", "scalar"]

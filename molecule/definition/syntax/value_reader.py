@@ -13,7 +13,6 @@ from molecule.component.config import Config
 from molecule.component.keys.key_expressions import as_key, as_keys
 from molecule.component.sort_key import KINDS, ORDERS, SortKey
 from molecule.component.spec import Field, FieldKind
-from molecule.config import Limits
 from molecule.definition.syntax import (
     durations,
     expression_hints,
@@ -35,6 +34,7 @@ from molecule.formats.xml.stylesheet import load_stylesheet
 from molecule.model import error_text
 from molecule.model.errors import InvalidConfig
 from molecule.model.naming.credential_references import VAULT_PREFIX, is_reference
+from molecule.model.settings.limits import Limits
 
 _PARAMETERS_HINT: Final = "write :NAME without quotes, and give its value in `parameters`"
 _MISSING: Final = object()

@@ -8,9 +8,9 @@ from random import Random
 from time import monotonic, thread_time
 from typing import Any, Final, Self
 
-from molecule.config import Limits
 from molecule.expression.errors import TOO_MANY_STEPS, TOO_SLOW, ExpressionError
 from molecule.expression.names import Names
+from molecule.model.settings.limits import Limits
 
 STRIDE: Final = 32
 """The most items that a loop handles between two checks of the time."""

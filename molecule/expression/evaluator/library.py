@@ -3,12 +3,12 @@
 from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple
 
-from molecule.config import Limits
 from molecule.expression import source_tree
 from molecule.expression.custom_function import Function
 from molecule.expression.errors import ExpressionError
 from molecule.expression.evaluator.procedures import Native
 from molecule.expression.source_tree import Form, Term
+from molecule.model.settings.limits import Limits
 
 
 class Dialect(NamedTuple):

@@ -8,7 +8,6 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
-from molecule.config import Limits
 from molecule.expression.nothing import NOTHING
 from molecule.expression.state import indexed_cache
 from molecule.expression.state.indexed_cache import IndexedCache, Key
@@ -16,6 +15,7 @@ from molecule.model.codec import payload
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
+from molecule.model.settings.limits import Limits
 from molecule.model.types import typed_objects
 from molecule.model.types.field_types import NO_TYPES, FieldTypes
 

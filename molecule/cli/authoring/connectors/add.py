@@ -16,7 +16,7 @@ from cyclopts import Parameter
 from molecule.cli.client import output
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.component.conversions import plain_yaml
-from molecule.component.registry import discover
+from molecule.component.registry import discover_lazily
 from molecule.definition.imported import (
     catalog,
     components,
@@ -72,12 +72,12 @@ def add(
         hint = "edit its settings in environments/, or add another with --connection NAME"
         raise Failure(f"{existing} already exists, so --set would have no effect", hint=hint)
     try:
-        components.check_name(name, discover())
+        components.check_name(name, discover_lazily())
         path = next(path.parent.glob(f"**/{path.name}"), path)
         previous = _read(path) if path.exists() else None
         content = profile_connection.updated(_profile(application), previous, force=force)
         file = connector_file.read(content)
-        components.components_of(name, file, discover())
+        components.components_of(name, file, discover_lazily())
         new = None
         if file.connection and not existing:
             answers = _completed(file, answers)

@@ -19,7 +19,7 @@ from molecule.cli.authoring.connectors.new import new
 from molecule.cli.client import output, repository_files
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.component.imported_api import Api, Unsupported
-from molecule.component.registry import discover
+from molecule.component.registry import discover_lazily
 from molecule.config import Limits
 from molecule.definition.imported import (
     confirmations,
@@ -83,11 +83,13 @@ def import_(
     try:
         description = description_source.load(spec, fetch_references=fetch_references)
         if list_:
-            _list(importing.translate(description, discover())[1].api, selection or Selection())
+            _list(
+                importing.translate(description, discover_lazily())[1].api, selection or Selection()
+            )
             return
         previous = _previous(path)
         imported = importing.import_api(
-            description, name, discover(), selection, previous, confirm=confirm
+            description, name, discover_lazily(), selection, previous, confirm=confirm
         )
         content = file_writer.write(imported.file).encode()
     except InvalidConfig as error:

@@ -3,10 +3,10 @@
 from typing import Final
 
 from molecule.component.writes import declared_by
-from molecule.config import Limits
 from molecule.definition.analysis import block_members, step_roles
 from molecule.definition.process.model import ProcessDefinition, StepNode
 from molecule.model.effect import Effect, WriteKind
+from molecule.model.settings.limits import Limits
 
 _SETS_STATE: Final = frozenset(
     {WriteKind.OVERWRITE, WriteKind.DELETE, WriteKind.CLEAR, WriteKind.REPLACE}

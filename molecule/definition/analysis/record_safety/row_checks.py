@@ -11,7 +11,6 @@ from typing import Any, Final, Protocol, Self, runtime_checkable
 
 from molecule.component.config import Config
 from molecule.component.spec import Spec
-from molecule.config import Limits
 from molecule.definition.analysis import step_roles
 from molecule.definition.analysis.lineage import Lineage
 from molecule.definition.analysis.origins import PROPERTIES
@@ -29,6 +28,7 @@ from molecule.definition.syntax.warning_codes import WarningCode
 from molecule.expression.field_paths import FieldPath
 from molecule.model.effect import Effect
 from molecule.model.naming.ids import StepId
+from molecule.model.settings.limits import Limits
 
 WATCH: Final = "$trigger"
 """The path of the read that repeats a watch. No step can have it."""

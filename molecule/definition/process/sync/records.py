@@ -94,15 +94,14 @@ class SyncParser:
             hint = did_you_mean(name, known) or f"create connections/{name}.yaml"
             self.reader.report(node, where, f"unknown connection {name}", hint)
             return None
-        offered = {
-            connector: cls
-            for connector, one in self.registry.connectors.items()
-            if (cls := sync_side_of(one.build)) is not None
-        }
-        if known[name] not in offered:
+        connectors = self.registry.connectors
+        connector = connectors.get(known[name])
+        side = sync_side_of(connector.build) if connector else None
+        if side is None:
+            offered = sorted(type_ for type_, one in connectors.items() if sync_side_of(one.build))
             what = f"the {known[name]} connector of {name} cannot be a side of a sync"
-            self.reader.report(node, where, what, f"use one of: {', '.join(sorted(offered))}")
-        return offered.get(known[name])
+            self.reader.report(node, where, what, f"use one of: {', '.join(offered)}")
+        return side
 
     def _record(
         self, name: str, item: ProfileSides, where: str, names: Collection[str]
