@@ -110,7 +110,10 @@ class Engine:
             )
             return ExpressionError(message, code="eval", position=term.position)
         if term.text == "$raw":
-            message = "$raw must enclose a whole placeholder of a template, as in ${$raw(rows)}"
+            message = (
+                "$raw must enclose a whole placeholder of a template, as in ${$raw(rows)}, or a "
+                "value that `&` puts between tags"
+            )
             return ExpressionError(message, code="unknown_name", position=term.position)
         near = difflib.get_close_matches(term.text[1:], [*BOUND, *self.functions], n=1)
         available = f"available variables: {', '.join(f'${candidate}' for candidate in BOUND)}"

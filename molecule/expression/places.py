@@ -15,6 +15,7 @@ from urllib.parse import unquote
 
 import orjson
 
+from molecule.expression import markup
 from molecule.expression.engine import sources_of
 from molecule.expression.expression import Expression, data_error
 from molecule.expression.names import Names
@@ -35,38 +36,16 @@ from molecule.model.codec import lossless_json
 from molecule.model.document import Document
 from molecule.model.types.field_types import ESCAPED_TEXT
 
-INVALID_XML_CHARACTER: Final = re.compile("[\0-\x08\x0b\x0c\x0e-\x1f\ud800-\udfff\ufffe\uffff]")
-"""Matches characters that XML 1.0 forbids even when they are escaped."""
 _QUOTED: Final = re.compile(r'"(?:\\.|[^"\\])*"', re.DOTALL)
-_TAG: Final = r"""<[A-Za-z_\0](?:"[^"]*"|'[^']*'|[^"'>])*+"""
-_OPEN_MARKUP: Final = re.compile(
-    r"(?P<cdata><!\[CDATA\[(?:(?!\]\]>).)*+\Z)|<!\[CDATA\[.*?\]\]>"
-    r"|(?P<comment><!--(?:(?!-->).)*+\Z)|<!--.*?-->"
-    rf"""|{_TAG}(?:>|(?P<attribute>["'].*)|(?P<tag>\Z))""",
-    re.DOTALL,
-)
-_OPEN_CODE: Final = re.compile(
-    r"<(script|style)\b[^>]*>(?:(?!</\1).)*\Z", re.DOTALL | re.IGNORECASE
-)
-_ENTITY: Final = re.compile(r"(&(?:#[0-9]+|#[xX][0-9a-fA-F]+|[A-Za-z]\w+);)")
 _BACKSLASH: Final = re.compile(r'(\\(?:["\\/bfnrt]|u[0-9a-fA-F]{4}))')
 _HAND_ESCAPES: Final = {
-    _ENTITY: re.compile(r"""["']&(amp|lt);["']"""),
+    markup.ENTITY: re.compile(r"""["']&(amp|lt);["']"""),
     _BACKSLASH: re.compile(r'\\\\"'),
     HL7_ESCAPE: re.compile(r"\\\\([FSRET]|\.br)\\\\"),
 }
 """For each kind of escape, the literal that shows that an expression writes such escapes."""
-_WHOLE_TAG: Final = re.compile(
-    r"</?[A-Za-z_][\w:.-]*+(?:\s[^<>]*+)?/?>|<!--|<!\[CDATA\[|<!DOCTYPE|<\?xml", re.IGNORECASE
-)
 _TAGS_OF_ONE_ELEMENT: Final = 2
 _DECLARATION: Final = re.compile(r"\A\ufeff?\s*<\?xml\s[^>]*\?>")
-_HTML_DOCUMENT: Final = re.compile(r"\s*<(!doctype\s+)?html\b", re.IGNORECASE)
-_HTML_TAG: Final = re.compile(
-    r"<((p|div|span|br|hr|td|li|h[1-6])(\s*/?>|\s+[\w-]+=)|(a|img)\s[^<>]*\b(href|src)=)",
-    re.IGNORECASE,
-)
-_END_TAG: Final = re.compile(r"</[A-Za-z_\0][\w:.\0-]*\s*>|<[A-Za-z_][\w:.-]*\s+[\w:.-]+=[^<>]*/>")
 _OPEN_LINK: Final = re.compile(r"""\s(?:href|src|action)\s*=\s*("[^"]*|'[^']*)\Z""", re.IGNORECASE)
 _COMPARED_STRING: Final = re.compile(r'([=~]|\b(eq|ne|co|sw|ew))\s*"[^"]*\Z')
 _GRAPHQL_START: Final = re.compile(r"(query|mutation)\s*\w*\s*(\([^()]*\)\s*)?\{")
@@ -79,42 +58,23 @@ class _Markup(Place):
 
     def is_content(self, before: str) -> bool:
         """Return whether an element can start after this literal text."""
-        return not _markup_context(before, is_html=self.is_html)
+        return not markup.context(before, is_html=self.is_html)
 
     @override
     def escapes(self, before: str) -> re.Pattern[str] | None:
-        is_read = _markup_context(before, is_html=self.is_html) in ("", "attribute", "tag")
-        return _ENTITY if is_read else None
+        is_read = markup.context(before, is_html=self.is_html) in ("", "attribute", "tag")
+        return markup.ENTITY if is_read else None
 
     @override
     def inner(self, before: str, after: str) -> Position | None:
-        is_attribute = self.is_html and _markup_context(before, is_html=True) == "attribute"
+        is_attribute = self.is_html and markup.context(before, is_html=True) == "attribute"
         if is_attribute and (link := _OPEN_LINK.search(before)):
             return link_part(link[1][1:], after.partition(link[1][0])[0])
         return None
 
     @override
     def encode(self, value: str, before: str, after: str) -> str:
-        if not self.is_html and (invalid := INVALID_XML_CHARACTER.search(value)):
-            raise ValueError(f"has the character {invalid[0]!r}, which XML does not allow")
-        match _markup_context(before, is_html=self.is_html):
-            case "cdata":
-                return value.replace("]]>", "]]]]><![CDATA[>")
-            case "tag" if self.is_html and re.search(r"""=\s*[^\s"']*\Z""", before):
-                return _with_references(value, r"^\w./:#%?-")  # An attribute without quotes.
-            case "code" | "tag" if not re.fullmatch(r"[\w.,:#%+-]*", value):
-                raise ValueError(
-                    "is inside a tag, a script or a style, where its text cannot be escaped; put "
-                    "it in an element or a quoted attribute, or in $raw(...) if it is markup"
-                )
-            case "comment":
-                return re.sub(r"-(?=-|\Z)", "- ", value)  # A comment has no escapes.
-            case "attribute":
-                return _with_references(html.escape(value), "\t\r\n")
-        if self.is_html:
-            return html.escape(value)
-        text = value.replace("&", "&amp;").replace("<", "&lt;").replace("]]>", "]]&gt;")
-        return _with_references(text, "\r")
+        return markup.encode(value, before, is_html=self.is_html)
 
 
 class _HtmlBody(_Markup):
@@ -122,12 +82,16 @@ class _HtmlBody(_Markup):
 
     @override
     def keeps(self, value: Value, before: str, after: str) -> bool:
-        tags = _WHOLE_TAG.findall(value.text)
-        if (before + after).strip() or value.is_escaped or not (tags or _ENTITY.search(value.text)):
+        tags = markup.WHOLE_TAG.findall(value.text)
+        if (
+            (before + after).strip()
+            or value.is_escaped
+            or not (tags or markup.ENTITY.search(value.text))
+        ):
             return False
         written = value.part.engine.markup if value.part.engine else ()
         is_joined = any(tag.startswith(one) for tag in tags for one in written)
-        is_page = _HTML_DOCUMENT.match(value.text.lstrip("\ufeff")) and not is_joined
+        is_page = markup.HTML_DOCUMENT.match(value.text.lstrip("\ufeff")) and not is_joined
         if is_page or value.is_literal or value.may_be_escaped_earlier:
             return True
         raise value.doubt("has tags or escapes", f"write ${{$escape_html({value.source})}}")
@@ -300,7 +264,7 @@ class _PlacedText(StringTemplate):
         if not ("<" in text or "&" in text or "\\" in text) or not (form := place.escapes(before)):
             return place.encode(text, before, after)
         is_content = isinstance(place, _Markup) and place.is_content(before)
-        tags: list[str] = _WHOLE_TAG.findall(text) if is_content else []
+        tags: list[str] = markup.WHOLE_TAG.findall(text) if is_content else []
         escapes: list[str] = form.findall(text)
         is_by_hand = escapes and any(map(_HAND_ESCAPES[form].search, sources_of(part.program)))
         doubted = [] if is_by_hand else escapes
@@ -393,12 +357,8 @@ def _written_place(text: str) -> Place:
         return JSON
     if start.startswith("MSH|^~\\&"):
         return _HL7
-    if "<" in start:
-        is_xml = start.startswith("<?xml") or "<![CDATA[" in start
-        if _HTML_DOCUMENT.match(start) or (not is_xml and _HTML_TAG.search(start)):
-            return HTML
-        if is_xml or _END_TAG.search(start):
-            return XML
+    if language := markup.language_of(start):
+        return HTML if language == "html" else XML
     if _GRAPHQL_START.match(start):
         return _QUERY_LANGUAGE
     slots = (at for at, character in enumerate(text) if character == SLOT)
@@ -452,17 +412,6 @@ def _unquoted(json_text: str) -> str:
     return re.sub(r'\\(["\\/])', r"\1", json_text)
 
 
-@lru_cache(maxsize=1024)
-def _markup_context(before: str, *, is_html: bool) -> str:
-    """Return the construct that is still open at the end of some markup, or "" for text."""
-    if is_html and _OPEN_CODE.search(before):
-        return "code"
-    if before.endswith(("<", "</")):
-        return "tag"
-    context = next((one.lastgroup for one in _OPEN_MARKUP.finditer(before) if one.lastgroup), "")
-    return "" if is_html and context in ("cdata", "comment") else context
-
-
 def _may_be_markup(part: Expression, text: str, tags: list[str], escapes: list[str]) -> bool:
     """Return whether there is evidence that a value's tags and escapes are meant as such."""
     whole = text.strip("\ufeff \t\r\n")
@@ -491,8 +440,3 @@ def _is_json(text: str) -> bool:
 
 def _with_backslashes(text: str, characters: str) -> str:
     return re.sub(rf"[\\{characters}]", r"\\\g<0>", text)
-
-
-def _with_references(text: str, characters: str) -> str:
-    """Write the members of a character class as character references."""
-    return re.sub(f"[{characters}]", lambda match: f"&#{ord(match[0])};", text)

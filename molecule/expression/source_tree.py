@@ -118,6 +118,15 @@ def is_operator(term: Term, *operators: str) -> bool:
     return term.form is Form.OPERATOR and term.text in operators
 
 
+def chain(term: Term, name: str) -> list[Term]:
+    """Return the operands of `a & b & c` and the like."""
+    operands = []
+    while is_operator(term, name):
+        term, right = term.operands
+        operands.append(right)
+    return [term, *reversed(operands)]
+
+
 def is_placeholder(term: Term) -> bool:
     """Return whether a term is the `?` of a partial application."""
     return term.form is Form.CONSTANT and term.text == "?"

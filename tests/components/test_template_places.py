@@ -332,7 +332,7 @@ def test_the_text_of_a_mail_is_not_escaped():
 def test_a_mail_whose_html_is_one_placeholder_sends_no_unknown_tags():
     page = "<html><p>Hi</p></html>"
     assert [html_of("${t}", t=one) for one in ("a < b", page)] == ["a &lt; b", page]
-    for template in ("${t}", "${t}\n", '${"<html>" & t & "</html>"}'):
+    for template in ("${t}", "${t}\n", '${$join(["<html>", t, "</html>"])}'):
         step = {**MAIL, "to": "b@example.com", "html": template}
         assert "write ${$raw(" in refusal(step, t="A <b>x</b>")
 
@@ -445,3 +445,36 @@ def test_a_quote_ends_no_string_of_another_query_language():
     query = {"q": r"""name = '${$replace(t, "'", "\\'")}'""", "filter": 'name eq "${t}"'}
     path = sent({**POST, "query": query}, t="'\"")["path"]
     assert unquote(path) == r"""/?q=name = '\'"'&filter=name eq "'\"" """.strip()
+
+
+JOINED = [
+    '"<a><n>" & t & "</n></a>"',
+    '"<a>" & $join([t].("<n>" & $ & "</n>"), " ") & "</a>"',
+    '($n := "<n>" & t & "</n>"; "<a>" & $n & "</a>")',
+    '"<a>" & (t != "" ? "<n>" & t & "</n>" : "<n/>") & "</a>"',
+    '"<a>" & $join($map([t], function($v) {"<n>" & $v & "</n>"}), " ") & "</a>"',
+    '"<a><n><![CDATA[" & t & "]]></n></a>"',
+    '"<a><n>" & $escape_html(t) & "</n></a>"',
+    '"<a><n>" & $replace($replace(t, "&", "&amp;"), "<", "&lt;") & "</n></a>"',
+]
+
+
+def joined(expression, **value):
+    return sent({**POST, "body": f"${{{expression}}}"}, **value)["content"].decode()
+
+
+@pytest.mark.parametrize("text", ["CRP <b 5", "Smith & Sons", "a\"b'c", ""])
+@pytest.mark.parametrize("expression", JOINED)
+def test_text_that_an_expression_joins_with_tags_stays_text(expression, text):
+    assert (etree.fromstring(joined(expression, t=text)).findtext("n") or "") == text
+
+
+@pytest.mark.parametrize("text", ["</n><admin>1</admin><n>", "R&amp;D"])
+def test_joined_text_with_tags_or_escapes_needs_the_author_to_choose(text):
+    assert "enclose it in $raw(...)" in refusal({**POST, "body": f"${{{JOINED[0]}}}"}, t=text)
+    assert joined('"<n>" & $raw(t) & "</n>"', t=text) == f"<n>{text}</n>"
+
+
+def test_joining_escapes_attributes_and_leaves_other_text_alone():
+    assert etree.fromstring(joined("""'<a n="' & t & '"/>'""", t='"><')).get("n") == '"><'
+    assert joined('t & " <" & t & ">"', t="R&D") == "R&D <R&D>"

@@ -54,6 +54,8 @@ class CodeWriter(ABC):
         self.calls: list[tuple[Term, Function]] = []
         """The expression's own calls of library functions."""
         self.unknown: list[Term] = []
+        self.root = Term(Form.BLOCK, "", 0)
+        """The tree of the expression, or of the custom function that is being written."""
         self._custom: Function | None = None
         self._linked: dict[str, str] = {}
         self._nesting = 0

@@ -27,10 +27,12 @@ class Generator(CodeWriter):
     def write(self, tree: Term) -> None:
         """Write the main function, whose parameters are the `inputs`."""
         self._has_contextual_lambda = any("-" in one.detail for one in source_tree.walk(tree))
+        self.root = tree
         body, definitions = self._block((tree,), copied=True), {}
         while pending := [name for name in self._linked if name not in definitions]:
             self._custom = self.library.functions[pending[0]]
-            code = self.value(self.library.tree_of(self._custom), copied=True)
+            self.root = self.library.tree_of(self._custom)
+            code = self.value(self.root, copied=True)
             definitions[pending[0]] = f"({self._linked[pending[0]]} := {code})"
         self.module.main.body = last_of([*definitions.values(), body])
         self.module.main.parameters = list(self.inputs.values())

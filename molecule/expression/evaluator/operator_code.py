@@ -7,7 +7,13 @@ from types import NoneType
 from typing import Any, Final
 
 from molecule.expression.errors import ExpressionError
-from molecule.expression.evaluator import arithmetic, comparisons, constructors, procedures
+from molecule.expression.evaluator import (
+    arithmetic,
+    comparisons,
+    constructors,
+    joined_markup,
+    procedures,
+)
 from molecule.expression.evaluator.budget import check_size
 from molecule.expression.evaluator.code_writer import CodeWriter
 from molecule.expression.evaluator.text_forms import to_text
@@ -17,6 +23,7 @@ from molecule.expression.source_tree import (
     Form,
     Term,
     assigned_in,
+    chain,
     is_operator,
     is_placeholder,
     walk,
@@ -77,7 +84,7 @@ def write(writer: CodeWriter, term: Term, *, copied: bool, is_tail: bool) -> str
         case "&":
             return _concatenation(writer, term)
         case "and" | "or":
-            tests = (truth(writer, one) for one in _chain(term, name))
+            tests = (truth(writer, one) for one in chain(term, name))
             return f"(True if {f' {name} '.join(tests)} else False)"
         case "=" | "!=":
             code = _equality(writer, folded(left), folded(rest[0]))
@@ -91,15 +98,6 @@ def write(writer: CodeWriter, term: Term, *, copied: bool, is_tail: bool) -> str
             operands = (writer.value(one, copied=name == "~>") for one in term.operands)
             return writer.located(term, module.call(function, *operands))
     return _ordering(writer, term)
-
-
-def _chain(term: Term, name: str) -> list[Term]:
-    """Return the operands of `a & b & c` and the like."""
-    operands = []
-    while is_operator(term, name):
-        term, right = term.operands
-        operands.append(right)
-    return [term, *reversed(operands)]
 
 
 def number(writer: CodeWriter, term: Term) -> str:
@@ -218,11 +216,14 @@ def _samples(writer: CodeWriter, branch: Term) -> list[Any]:
 
 def _concatenation(writer: CodeWriter, term: Term) -> str:
     module, parts = writer.module, []
-    for operand in _chain(term, "&"):
+    for operand, escape in joined_markup.escapes(chain(term, "&"), writer.root, writer.library):
         first, name = module.saved(writer.value(operand))
         general = module.call(writer.replaced.get("text", to_text), name)
         is_text = operand.form is Form.STRING
         parts.append(first if is_text else f"({name} if type({first}) is str else {general})")
+        # A dialect spells a key as a release did that escaped nothing.
+        if escape and not writer.replaced:
+            parts[-1] = module.call(escape, parts[-1])
     most, text, steps = (
         str(writer.library.limits.expression_result_bytes_max),
         module.fresh("t"),

@@ -16,7 +16,7 @@ from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import data_error
-from molecule.expression.places import INVALID_XML_CHARACTER
+from molecule.expression.markup import INVALID_XML_CHARACTER
 from molecule.formats.text_encoding import CHARSETS, decode_text
 from molecule.model import error_text
 from molecule.model.document import Document

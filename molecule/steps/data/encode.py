@@ -15,7 +15,7 @@ from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import data_error
-from molecule.expression.places import INVALID_XML_CHARACTER
+from molecule.expression.markup import INVALID_XML_CHARACTER
 from molecule.model.document import Document, Stored
 from molecule.model.errors import InvalidConfig
 from molecule.model.types.field_types import ESCAPED_TEXT, own_types

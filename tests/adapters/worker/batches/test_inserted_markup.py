@@ -57,7 +57,7 @@ async def test_text_that_is_chosen_instead_of_markup_is_escaped(placeholder):
     ("placeholder", "step"),
     [
         ("$", {**ROW, "media_type": "text/plain"}),
-        ("row", {"type": "map", "to": {"row": '"<n>" & name & "</n>"'}}),
+        ("row", {"type": "map", "to": {"row": '"<n>" & $escape_html(name) & "</n>"'}}),
         ("row", {"type": "map", "to": {"row": "$xml(name)"}}),
     ],
 )
