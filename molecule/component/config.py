@@ -33,6 +33,7 @@ class Config:
         "in_verify",
         "limits",
         "named",
+        "names_record",
     )
 
     def __init__(
@@ -55,6 +56,8 @@ class Config:
         """The error classes and codes of each `catch` item. An empty item catches every error."""
         self.named: Mapping[str, Config] = named or {}
         """The configuration of each user-named path, in file order."""
+        self.names_record = False
+        """True if the step has `once_per`, or its author has declared its `effect`."""
         self.in_verify = in_verify
         """True if the step is inside a `verify`, which checks whether an effect happened. There, no
         response status counts as an error.

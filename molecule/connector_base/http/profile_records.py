@@ -178,6 +178,16 @@ class RecordFields:
             for name in names
         )
 
+    def check_plain(self, values: Any) -> None:
+        """Raise `StepError` if an update that was judged by its profile has an undeclared list."""
+        for name, value in values.items() if isinstance(values, dict) else ():
+            if value and isinstance(value, list) and name not in self._fields:
+                raise data_error(
+                    f"{name}: the profile does not declare this list, so a later run could add its "
+                    "items again; name the fields to write in `values`, or add `once_per`",
+                    field=name,
+                )
+
     def searched(self, match: Any) -> Any:
         """Return the values of a search in the forms in which a write would have stored them."""
         return self._types.written(match)

@@ -278,6 +278,8 @@ class StepParser:
             catches=tuple(errors for errors, _ in catches),
             named=named or {},
         )
+        if config is not None:
+            config.names_record = "once_per" in node.items or "effect" in node.items
         members = paths.pop(spec.members, ())
         if config is not None and spec.members:
             config = config.with_value(spec.members, block_members.describe(members))

@@ -198,6 +198,8 @@ class RecordWrite(_RecordStep, standard=True):
         self.data_flow = replace(READS_ONE, reads_document=self.sends_document)
         self.default_output = "keep"
         self.writes = APPENDS if is_create else self._declared_writes(operation, config)
+        is_exempt = self.writes.adds_nothing and self.effect is Effect.ONCE
+        self._must_be_plain = is_exempt and not config.names_record
         if is_create and side.has("locked_by"):
             self.unverified_part = self._unverified_lock
 
@@ -233,6 +235,8 @@ class RecordWrite(_RecordStep, standard=True):
             if self.sends_document and isinstance(document.value, Stored):
                 raise data_error("values: the document is a file or a long list; set `values`")
             values = document.value if self.sends_document else inputs["values"]
+            if self._must_be_plain:
+                self._fields.check_plain(values)
             if self.sends_document and self._inputs.decimals:
                 values = self._inputs.decimals.written(values, document.declared)
             inputs["values"] = self._fields.written(values)
