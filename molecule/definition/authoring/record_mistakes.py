@@ -51,9 +51,10 @@ def warn(definition: ProcessDefinition, findings: Findings) -> None:
         hint = "use a watch or a query that Molecule can repeat"
         question = Question(WarningCode.STALE_RECORD, what, hint, "every state must be sent")
         findings.warnings += question.about(definition, request)
-    relevant = [x for x in steps if record_risks.is_request(x) or x.capabilities.offers_choice]
-    source = own_source.find(definition) if relevant else None
-    for step in relevant:
+    has_wait = any(map(record_risks.is_long_wait, steps))
+    relevant = [x for x in steps if step_roles.delivers(x) or x.capabilities.offers_choice]
+    source = own_source.find(definition) if has_wait else None
+    for step in relevant if has_wait else ():
         for question in _of_waits(definition, source, step):
             findings.warnings += question.about(definition, step)
 

@@ -28,9 +28,10 @@ from molecule.engine.flow import selection, step_outcomes
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import StepNote
 from molecule.engine.state import volatile_fields
-from molecule.engine.state.frames import Effects, Paused, Sequence
+from molecule.engine.state.frames import NO_KEY, Effects, Paused, Sequence, Stage
 from molecule.engine.state.run_state import Run
 from molecule.engine.state.source_rows import OUTAGE_MS_MIN, SourceRows
+from molecule.engine.windowing import windows
 from molecule.expression.field_paths import FieldPath
 from molecule.model.codec import payload
 from molecule.model.document import Document, is_batch
@@ -168,12 +169,7 @@ def _remove(
     on_error: OnError,
 ) -> bool:
     """Keep the documents with a failure from the current step, and return whether any had one."""
-    node, removed = sequence.steps[sequence.index], set[DocumentId]()
-    for document in run.lists.documents(sequence.documents):
-        failure = failure_of(document)
-        if failure and selection.should_run(run, sequence, node, document) is True:
-            set_aside(run, sequence, document, failure, on_error)
-            removed.add(document.id)
+    removed = _set_aside_each(run, sequence, sequence.documents, failure_of, on_error)
     if removed:
         sequence.documents = run.lists.select(sequence.documents, lambda one: one not in removed)
         sequence.left -= len(removed)
@@ -181,21 +177,65 @@ def _remove(
     return bool(removed)
 
 
+def _set_aside_each(
+    run: Run,
+    sequence: Sequence,
+    documents: DocumentList,
+    failure_of: Callable[[Document], Failure | None],
+    on_error: OnError,
+) -> set[DocumentId]:
+    node, removed = sequence.steps[sequence.index], set[DocumentId]()
+    for document in run.lists.documents(documents):
+        failure = failure_of(document)
+        if failure and selection.should_run(run, sequence, node, document) is True:
+            set_aside(run, sequence, document, failure, on_error)
+            removed.add(document.id)
+    return removed
+
+
 def holds_back_request(run: Run, frame: Effects) -> bool | Failure:
     """Return True if the current request waits for a new read, or why it must not be sent."""
     may_be_done = bool(frame.may_be_done or frame.pages or run.facts.assume)
     # An earlier owner may have sent a request that needs no intent.
     may_be_done = may_be_done or (run.taken_over_at_ms > 0 and not frame.needs_intent)
-    if (may_be_done and not frame.is_known_not_done) or frame.batching or frame.joint:
+    if may_be_done and not frame.is_known_not_done:
         return False
     reads = [one for one in _reads(run) if _is_late(run, frame, *one)]
     if not reads:
         return False
     # Reading a long list every minute would leave little time to send it.
     is_long = any(source.rows and source.rows.count > _LONG_LIST_ROWS for _, source in reads)
-    return _waits_for_read(run, reads, frame, OUTAGE_MS_MIN if is_long else PACING_MS_MAX) or (
-        _failure(reads, frame.node.path, frame.sequence.documents[frame.next]) or False
-    )
+    if _waits_for_read(run, reads, frame, OUTAGE_MS_MIN if is_long else PACING_MS_MAX):
+        return True
+    if not (frame.joint or (frame.batching and frame.batching.span)):
+        return _failure(reads, frame.node.path, frame.sequence.documents[frame.next]) or False
+    if all(frame in source.narrowed for _, source in reads):
+        return False
+    run.with_batches(frame.node, partial(_narrow, run, frame, reads))
+    return True
+
+
+def _narrow(run: Run, frame: Effects, reads: list[_Read]) -> None:
+    """Set aside the outdated rows among all that a bulk write has yet to send."""
+    sequence = frame.sequence
+    remaining = DocumentList(sequence.documents.items[frame.next :])
+    failure_of = partial(_failure, reads, frame.node.path)
+    if removed := _set_aside_each(run, sequence, remaining, failure_of, OnError.DEAD_LETTER):
+        windows.replace_remaining(frame, run.lists.select(remaining, lambda x: x not in removed))
+        frame.removed += len(removed)
+        run.progress.results += 1
+        _withdraw_request(frame)
+    for _, source in reads:
+        source.narrowed.add(frame)
+    run.resumable.append(frame)
+
+
+def _withdraw_request(frame: Effects) -> None:
+    if frame.batching is not None:
+        frame.batching.span, frame.batching.refused, frame.batching.needs = 0, {}, None
+    frame.batch.clear()
+    frame.stage, frame.key, frame.request = Stage.IDLE, NO_KEY, None
+    frame.delays, frame.is_known_not_done = 0, False
 
 
 def _is_late(run: Run, frame: Effects, check: RowCheck, source: SourceRows) -> bool:
@@ -203,7 +243,9 @@ def _is_late(run: Run, frame: Effects, check: RowCheck, source: SourceRows) -> b
     if frame.node.path in check.after_outages:
         if source.has_waited:
             return True
-        if source.inputs is not None:
+        # A bulk load that keeps moving has had no outage, however long it takes.
+        is_load = frame.batching is not None and bool(source.rows and source.rows.has_batches)
+        if source.inputs is not None and not is_load:
             return source.is_delayed and run.now_ms - source.read_at_ms >= OUTAGE_MS_MIN
     elif frame.node.path not in check.after_stalls:
         return False
@@ -253,7 +295,7 @@ def on_read(run: Run, frame: Effects, result: DocumentList | Failure) -> list[Se
         # Two slow reads would otherwise outdate each other for ever.
         if other.checked_at_ms and frame.started_at_ms - other.checked_at_ms <= PACING_MS_MAX:
             other.checked_at_ms = run.now_ms
-    waiting, source.waiting = source.waiting, []
+    waiting, source.waiting, source.narrowed = source.waiting, [], set()
     source.duration_ms = run.now_ms - frame.started_at_ms
     source.reading, source.checked_at_ms, source.tries = None, run.now_ms, {}
     return waiting

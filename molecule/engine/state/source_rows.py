@@ -47,6 +47,8 @@ class SourceRows:
     """The ids of the rows that it did not confirm."""
     changed: set[str] = field(default_factory=set)
     """The ids of the rows whose mark would also cover values that were not sent."""
+    narrowed: set[Effects] = field(default_factory=set)
+    """The bulk writes from whose input the outdated rows have been removed."""
     has_new_rows: bool = False
     problem: Failure | None = None
     """The error of that read, if it failed."""

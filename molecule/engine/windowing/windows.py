@@ -63,7 +63,7 @@ def load_requests(run: Run, frame: Effects) -> None:
     loaded = run.lists.documents(remaining.between(0, size))
     rest = remaining.between(size, remaining.count)
     # Every request's checkpoint lists the blocks, and a window alone is small enough for one.
-    _replace_remaining(frame, DocumentList([*loaded, *rest], in_one_block=all(map(is_batch, rest))))
+    replace_remaining(frame, DocumentList([*loaded, *rest], in_one_block=all(map(is_batch, rest))))
     inputs, started_at_ms = frame.sequence.documents, frame.started_at_ms
     progress.record_step(run, frame.node, inputs, 0, started_at_ms, done=frame.removed)
 
@@ -71,10 +71,11 @@ def load_requests(run: Run, frame: Effects) -> None:
 def replace_current(frame: Effects, parts: list[Document]) -> None:
     """Replace the current batch by its parts, and remove the finished documents from the input."""
     rest = frame.sequence.documents.items[frame.next + 1 :]
-    _replace_remaining(frame, DocumentList([*parts, *rest]))
+    replace_remaining(frame, DocumentList([*parts, *rest]))
 
 
-def _replace_remaining(frame: Effects, remaining: DocumentList) -> None:
+def replace_remaining(frame: Effects, remaining: DocumentList) -> None:
+    """Make these documents the whole input of an operation, without those that it has finished."""
     frame.removed += count_documents(frame.sequence.documents.items[: frame.next])
     frame.sequence.documents = remaining
     frame.next = frame.unchanged = 0

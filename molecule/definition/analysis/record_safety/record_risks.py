@@ -23,6 +23,17 @@ def is_request(step: StepNode) -> bool:
     return step.effect is Effect.ONCE and step_roles.delivers(step) and not step.spec.inside
 
 
+def cannot_be_corrected(step: StepNode) -> bool:
+    """Return whether a later write of the same record would not replace what this step sends."""
+    return step_roles.is_final(step) or (step_roles.delivers(step) and step.relies_on_effect_key)
+
+
+def sends_rows(definition: ProcessDefinition, step: StepNode) -> bool:
+    """Return whether the step writes outside, and is not a replacement of all earlier rows."""
+    is_copy = step_roles.replaces_rows(step) or step.path in definition.rereads.refreshed
+    return is_request(step) or (step_roles.delivers(step) and not (step.spec.inside or is_copy))
+
+
 def stops_later_records(
     definition: ProcessDefinition, source: SourceProfile | None, step: StepNode
 ) -> bool:
@@ -139,6 +150,12 @@ def _ignores_later_inputs(
     return not replaces_events(definition)
 
 
+def is_change_log(definition: ProcessDefinition) -> bool:
+    """Return whether the trigger delivers events, which stay true whatever happens to the rows."""
+    declared = definition.trigger.capabilities
+    return declared.consumes_input or declared.mixes_tables
+
+
 def replaces_events(definition: ProcessDefinition) -> bool:
     """Return whether a later input always cancels the earlier one that has its key."""
     options = definition.options
@@ -178,11 +195,16 @@ def _routes_from_source(
 ) -> Iterator[tuple[str | None, list[StepNode]]]:
     """Yield the connection of each source of a request's rows, and the steps in between."""
     is_mark = source is not None and step.path == source.mark
-    if not is_request(step) or step.capabilities.notifies_people or is_mark:
+    if not sends_rows(definition, step) or step.capabilities.notifies_people or is_mark:
         return
     earlier = list(step_roles.before(definition.steps, step.path))
+    if not is_request(step) and any(map(step_roles.delivers, earlier)):
+        return  # An overwrite after another write records what that one has done.
     declared = definition.trigger.capabilities
-    if declared.delivers_rows_once and not (declared.event_key and replaces_events(definition)):
+    is_replaced = declared.event_key and replaces_events(definition)
+    # A change log also delivers a deletion, so its last event corrects an overwrite.
+    is_corrected = is_change_log(definition) and not cannot_be_corrected(step)
+    if declared.delivers_rows_once and not (is_replaced or is_corrected):
         yield definition.trigger.connection, earlier
     for at, read in enumerate(earlier):
         if source and read.path == source.step and not read.capabilities.handles_files:

@@ -77,17 +77,16 @@ def plan(definition: ProcessDefinition, limits: Limits) -> dict[str, RowCheck]:
 
 
 def unchecked_request(definition: ProcessDefinition) -> StepNode | None:
-    """Return a `once` step that gets the rows of a watch which cannot read them again.
+    """Return a final write that gets the rows of a watch which cannot read them again.
 
     A backlog of inputs looks like an outage, so the engine cannot set such rows aside instead.
     """
     trigger, declared = definition.trigger, definition.trigger.capabilities
-    # A change log holds events, which stay true whatever happens to their rows.
-    is_log = declared.consumes_input or declared.mixes_tables
+    is_log = record_risks.is_change_log(definition)
     if not declared.delivers_rows_once or is_log or _row_reader(definition) is not None:
         return None
     late = _late_sends(definition, list(step_roles.nested(definition.steps)), trigger.connection)
-    return next(filter(record_risks.is_request, late), None)
+    return next(late, None)
 
 
 def _row_reader(definition: ProcessDefinition) -> object | None:
@@ -238,7 +237,7 @@ def _check(definition: ProcessDefinition, steps: tuple[StepNode, ...]) -> RowChe
         if unchecked := list(_unchecked_waits(route, step, connection)):
             waits.update(unchecked)
             after_waits.add(step.path)
-        if _sends_one_at_a_time(step) and (unchecked or _is_first_final(route, step)):
+        if _sends_outside(step) and (unchecked or _is_first_final(route, step)):
             after_outages.add(step.path)
     late = {one.path for one in _late_sends(definition, every, connection)}
     return RowCheck(
@@ -260,7 +259,7 @@ def _late_sends(
     """Yield the steps among `later` that must not send a read's outdated rows after an outage."""
     paths = {one.path for one in later}
     for step in later:
-        if _sends(step) and _sends_one_at_a_time(step) and _may_be_checked(definition, step):
+        if _sends(step) and _sends_outside(step) and _may_be_checked(definition, step):
             route = [x for x in step_roles.before(definition.steps, step.path) if x.path in paths]
             if _is_first_final(route, step) and not _needs_no_check(route, step, connection):
                 yield step
@@ -268,7 +267,7 @@ def _late_sends(
 
 def _is_first_final(route: Sequence[StepNode], step: StepNode) -> bool:
     # Once a record has had an effect, its other effects must match that one.
-    return step_roles.is_final(step) and not any(map(_sends, route))
+    return record_risks.cannot_be_corrected(step) and not any(map(_sends, route))
 
 
 def _checked_mark(definition: ProcessDefinition, steps: tuple[StepNode, ...]) -> RowMark | None:
@@ -381,9 +380,5 @@ def _merges(step: StepNode) -> bool:
     return step_roles.combines(step) and not (declared.drops_unmatched or step_roles.delivers(step))
 
 
-def _sends_one_at_a_time(step: StepNode) -> bool:
-    declared = step.capabilities
-    is_bulk = declared.writes_jointly or (declared.writes_batches and step.once_per is None)
-    return step_roles.delivers(step) and not (
-        is_bulk or step.spec.inside or step.spec.per == "list"
-    )
+def _sends_outside(step: StepNode) -> bool:
+    return step_roles.delivers(step) and not (step.spec.inside or step.spec.per == "list")

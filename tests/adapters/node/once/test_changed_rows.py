@@ -3,7 +3,7 @@
 import pytest
 
 from molecule.config import Limits
-from tests.adapters.node.once.test_record_waits import KEY, MARK, UNMARKED, leave_in_doubt
+from tests.adapters.node.once.test_record_waits import KEY, MARK, UNMARKED, leave_in_doubt, play
 from tests.fakes.billing import READ, open_billing, post
 from tests.fakes.node_side import OwnerDied
 
@@ -138,3 +138,29 @@ async def test_rows_that_a_lost_owner_has_marked_are_not_set_aside(lists, steps)
     await decide_all(lists)
     assert lists.node.before_commit is None
     assert (set(lists.sent()), await lists.dead_letters()) == ({1, 2, 3, 4, 5}, [])
+
+
+PACE = "{id: pace, type: wait, for: 30s}"
+COPY = "{id: copy, type: sql.insert, connection: db, table: copies}"
+
+
+@pytest.mark.parametrize("write", [COPY, COPY[:-1] + ", exactly_once: true}"])
+@pytest.mark.parametrize(
+    ("minutes", "is_changed", "copied"),
+    [(60, True, [1, 4, 5]), (60, False, [1, 2, 3, 4, 5]), (1, True, [1, 2, 3, 4, 5])],
+)
+async def test_a_bulk_write_after_an_outage_has_only_confirmed_rows(
+    lists, write, minutes, is_changed, copied
+):
+    await lists.apply(READ, PACE, write)
+    name = await lists.node.submit({})
+    while (await lists.node.read("execution", name))["state"] != "WAITING":
+        await play(lists, 1)
+    if is_changed:
+        lists.sql("DELETE FROM invoices WHERE id = 2")
+        lists.sql("UPDATE invoices SET n = 77 WHERE id = 3")
+    lists.node.node.at_ms += minutes * 60_000
+    await lists.node.settle()
+    assert lists.rows("copies") == [(n, n) for n in copied]
+    assert await lists.dead_letters() == ["row_changed"] * (5 - len(copied))
+    assert (await lists.node.read("balance", name))["totals"]["unexplained"] == 0

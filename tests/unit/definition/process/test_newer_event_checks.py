@@ -100,3 +100,7 @@ def test_a_watch_that_cannot_read_a_row_again_needs_an_answer_before_a_payment()
     outbox = "{type: sql.watch, connection: db, table: outbox, key: id}"
     assert refused(delta, PAY) == ["pay"]
     assert refused(delta, ACCEPTED) == refused(delta, STORE) == refused(outbox, PAY) == []
+    publish = "{id: tell, type: nats.publish, connection: broker, subject: due}"
+    assert refused(delta, publish) == ["tell"]
+    assert refused(delta, f"{TIMER}, {STORE}") == ["put"]
+    assert refused(outbox, f"{TIMER}, {STORE}") == []

@@ -13,6 +13,7 @@ from molecule.migrations import process_files
 from molecule.model.document import Document
 from molecule.model.errors import StepError
 from tests.adapters.node.deployment_site import REGISTRY
+from tests.components.builders import a_context, a_document
 
 SHARED = {
     "connections/db.yaml": "{connection: db, connector: sql}",
@@ -72,6 +73,24 @@ def test_an_update_needs_a_key_only_if_it_could_add_something(write, is_refused)
     profile = resources.files("molecule.applications") / "odoo.yaml"
     repository = files(HOURLY, [READ, step]) | {"connectors/odoo.yaml": profile.read_bytes()}
     assert [one.code for one in errors(repository)] == ["missing_once_per"] * is_refused
+
+
+@pytest.mark.parametrize("key", ["", "once_per: {change: id}"])
+def test_an_update_without_a_key_refuses_a_list_that_its_profile_does_not_declare(key):
+    step = "{id: save, type: odoo.contacts.update, connection: api, record_id: '${id}', FIX}"
+    profile = resources.files("molecule.applications") / "odoo.yaml"
+    repository = files(HOURLY, [READ, step], on_step=key)
+    repository["connectors/odoo.yaml"] = profile.read_bytes()
+    built = package.build(repository, "dev", REGISTRY)
+    process = package.open_package(built.versions[0].package, built.environment_settings, REGISTRY)
+    prepare = process.definition.steps[1].component.prepare
+    assert prepare(a_document({"id": 1, "name": "Ada"}), a_context())
+    with_list = a_document({"id": 1, "child_ids": [[0, 0, {"name": "Bo"}]]})
+    if key:
+        assert prepare(with_list, a_context())
+    else:
+        with pytest.raises(StepError, match=r"child_ids: .* add `once_per`"):
+            prepare(with_list, a_context())
 
 
 @pytest.mark.parametrize("write", [POST, INSERT, DISPATCH])
@@ -272,6 +291,7 @@ def test_a_key_that_needs_no_dropped_field_is_accepted(key):
 
 ASK = "{id: review, type: approval, FIX}"
 CURSOR = READ.replace("}", ", cursor: updated_at}")
+AS_READ = "accept_warnings: [stale_record]"
 PAY, STORE = sending("pay"), PUT.replace("FIX", "")
 
 
@@ -288,8 +308,13 @@ def test_an_approval_of_polled_rows_names_its_record(steps):
     [
         [ASK, READ, PAY],
         [READ, "{id: new, type: dedup, key: id}", ASK, PAY],
-        [READ, "{id: all, type: combine}", ASK, STORE],
+        [READ, "{id: all, type: combine}", ASK, PUT.replace("FIX", AS_READ)],
     ],
 )
 def test_an_approval_that_gets_no_row_twice_needs_no_key(steps):
     assert errors(files(HOURLY, steps)) == ()
+
+
+def test_an_overwrite_of_combined_rows_after_a_wait_needs_an_answer():
+    (error,) = errors(files(HOURLY, [READ, "{id: all, type: combine}", ASK, STORE]))
+    assert (error.where, AS_READ in error.hint) == ("send", True)
