@@ -12,6 +12,7 @@ from molecule.component.purposes import Purpose, Store, TransactionRole
 from molecule.model.types.shapes import UNKNOWN, Shape
 
 if TYPE_CHECKING:
+    from molecule.component.batches.table_uses import CheckTables
     from molecule.component.contract import Request
     from molecule.component.data_flow import ReturnedColumns
     from molecule.component.doubts import FindDoubts
@@ -289,6 +290,12 @@ class CoreCapabilities(Capabilities):
     """The write's `perform_rows` returns one value for each document in `Reply.upcoming`."""
     batches_lists: bool = False
     """`perform_rows` also takes documents whose request body is a list of rows."""
+
+    # Batched loops
+    check_tables: "CheckTables | None" = None
+    """Set if the operation only uses the tables of a database. Its method `all_tables` returns
+    their names, or None if they are unknown.
+    """
 
     # Transactions
     transaction_role: TransactionRole = TransactionRole.SEPARATE

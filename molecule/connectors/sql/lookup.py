@@ -13,7 +13,8 @@ from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connector_base.sql.encoded_bytes import with_marked_decimals
 from molecule.connector_base.sql.statement import Statement
-from molecule.connectors.sql import time_rules
+from molecule.connectors.sql import statement_facts, time_rules
+from molecule.connectors.sql.bulk import table_links
 from molecule.connectors.sql.bulk.lookups import Lookups, Pace
 from molecule.connectors.sql.bulk.tables import converted_values
 from molecule.connectors.sql.connector import Sql
@@ -86,6 +87,7 @@ class SqlLookup(CoreCapabilities, standard=True):
     purpose = Purpose.LOOK_UP
     path_settings = ()
     session_state = "reads"
+    check_tables = staticmethod(table_links.are_independent)
     effect = Effect.PURE
     default_output = "replace"
     reads_ahead = True
@@ -110,6 +112,10 @@ class SqlLookup(CoreCapabilities, standard=True):
             reads=("each",) if self._each else None,
             reads_document=False,
         )
+
+    def all_tables(self) -> frozenset[str] | None:
+        """Return the tables that the query reads, or None if it may read others."""
+        return statement_facts.all_read_tables(self._statement.body)
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build the request from the parameter values of the document or of its items."""

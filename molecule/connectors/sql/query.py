@@ -17,6 +17,7 @@ from molecule.component.spec import Example, Field, Spec
 from molecule.connector_base.sql.statement import Statement
 from molecule.connector_base.support.saved_cursors import SEARCH_TERMS
 from molecule.connectors.sql import statement_facts, time_rules
+from molecule.connectors.sql.bulk import table_links
 from molecule.connectors.sql.bulk.reading import read_all
 from molecule.connectors.sql.bulk.result_sink import PAGE_ROWS, too_many_rows
 from molecule.connectors.sql.connector import Sql
@@ -82,6 +83,7 @@ class SqlQuery(CoreCapabilities, standard=True):
     path_settings = ()
     has_columns = True
     session_state = "reads"
+    check_tables = staticmethod(table_links.are_independent)
     effect = Effect.PURE
     default_output = "replace"
 
@@ -122,6 +124,10 @@ class SqlQuery(CoreCapabilities, standard=True):
     def volatile_columns(self) -> frozenset[str]:
         """Return the columns that only the clock or chance computes."""
         return statement_facts.volatile_columns(self._statement.body)
+
+    def all_tables(self) -> frozenset[str] | None:
+        """Return the tables that the query reads, or None if it may read others."""
+        return statement_facts.all_read_tables(self._statement.body)
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build the request from the query's parameter values."""

@@ -37,6 +37,14 @@ def read_tables(source: str) -> frozenset[str]:
     return frozenset(map(_name, parsed[0].find_all(exp.Table)) if parsed else ()) - {""}
 
 
+def all_read_tables(source: str) -> frozenset[str] | None:
+    """Return `read_tables`, or None if the query may read others through a function."""
+    from sqlglot import exp
+
+    parsed = _parse(source)
+    return None if parsed is None or parsed[0].find(exp.Anonymous) else read_tables(source)
+
+
 def written_tables(source: str) -> frozenset[str]:
     """Return the tables of an INSERT, UPDATE, DELETE or MERGE, without those that it only reads."""
     from sqlglot import exp

@@ -7,6 +7,7 @@ Invariant: a request that reports refused rows has written nothing.
 
 import asyncio
 from abc import ABC, abstractmethod
+from collections.abc import Collection
 from dataclasses import replace
 from itertools import compress
 from typing import Final
@@ -24,7 +25,14 @@ from molecule.component.config import Config
 from molecule.component.contract import CallContext, Receipt, Reply, Request, StepContext
 from molecule.component.purposes import TransactionRole
 from molecule.connectors.sql import stored_results, table_rules
-from molecule.connectors.sql.bulk import effect_ledger, interleaving, tables, versions, writing
+from molecule.connectors.sql.bulk import (
+    effect_ledger,
+    interleaving,
+    table_links,
+    tables,
+    versions,
+    writing,
+)
 from molecule.connectors.sql.bulk.claims import Claims
 from molecule.connectors.sql.bulk.fitting import TableWrite
 from molecule.connectors.sql.bulk.request_rows import RequestRows, bodies_of
@@ -51,6 +59,7 @@ class WriteOperation(CoreCapabilities, ABC):
     default_output = "keep"
     writes_batches = True
     transaction_role = TransactionRole.JOINS
+    check_tables = staticmethod(table_links.are_independent)
 
     def __init__(self, config: Config, target: TargetTable) -> None:
         self.time_rules = TimeRules.of(config)
@@ -62,6 +71,10 @@ class WriteOperation(CoreCapabilities, ABC):
         self.table_action = interleaving.TableAction(
             target, self.time_rules, self._exactly_once, tuple(target.key), self._table_rules
         )
+
+    def all_tables(self) -> Collection[str] | None:
+        """Return the step's table. A statement may use any."""
+        return [self._target.name] if self._target.name else None
 
     @with_time_rules
     async def perform(self, client: Sql, request: Request, call: CallContext) -> Reply:

@@ -10,6 +10,7 @@ from enum import StrEnum
 from fractions import Fraction
 from typing import Any
 
+from molecule.component.batches.table_uses import TableUse
 from molecule.component.capabilities import CoreCapabilities, capabilities_of
 from molecule.component.clients.connection_choice import MORE_CONNECTIONS
 from molecule.component.clients.queue_clients import EndSubscription
@@ -718,6 +719,19 @@ class BatchingPlan:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class LoopPlan:
+    """Whether the iterations of a `foreach` may run together; see `checks/loop_obstacles.py`."""
+
+    is_batched: bool = False
+    obstacle: str = ""
+    is_tentative: bool = False
+    """Whether a failed document may keep later iterations from running."""
+    operations: tuple[StepNode, ...] = ()
+    table_uses: Mapping[str, tuple[TableUse, ...]] = field(default_factory=dict)
+    """The connections whose catalogs must first confirm that the iterations are independent."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class OrderedWrite:
     """A step whose requests are checked against the write log."""
 
@@ -814,6 +828,9 @@ class ProcessDefinition:
         default_factory=dict, init=False, compare=False, repr=False
     )
     """By step path. The first execution that needs them fills them in, so builds do not pay."""
+    loop_plans: dict[str, LoopPlan] = field(
+        default_factory=dict, init=False, compare=False, repr=False
+    )
     list_checks: Mapping[str, Sequence[SentList]] = field(
         default_factory=dict, kw_only=True, compare=False, repr=False
     )

@@ -1,6 +1,7 @@
 """Write the timeline entry for one run of a step. Traces and step metrics derive from it."""
 
 import hashlib
+from collections.abc import Iterable
 
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import StepNote
@@ -53,6 +54,14 @@ def record_failure(run: Run, frame: Effects, failure: Failure) -> None:
     node = frame.node
     note = StepNote(node.path, node.type, run.now_ms, 0, 0, 0, 0, failure.message, failure.code)
     run.record_in_timeline(frame.sequence, node, note)
+
+
+def record_lines(run: Run, frame: Running, lines: Iterable[str]) -> None:
+    """Add an entry for each line that a step has logged, because one entry would cut them off."""
+    node = frame.node
+    for line in lines:
+        note = StepNote(node.path, node.type, run.now_ms, 0, 0, 0, detail=line)
+        run.record_in_timeline(frame.sequence, node, note)
 
 
 def _read_digest(run: Run, frame: Running | Streamed | Effects | Paused) -> str:

@@ -10,6 +10,7 @@ from molecule.engine.checkpoints import effect_codec, paused_codec, running_code
 from molecule.engine.checkpoints.variable_codec import VariableDecoder
 from molecule.engine.flow.failures import compensation
 from molecule.engine.protocol import failures
+from molecule.engine.protocol.instructions import StepNote
 from molecule.engine.state.frames import (
     DELAY,
     UNDO,
@@ -17,6 +18,7 @@ from molecule.engine.state.frames import (
     Compensation,
     Foreach,
     Inner,
+    LoopBatch,
     Paths,
     Repeat,
     Scope,
@@ -173,6 +175,10 @@ class FrameDecoder:
     def _foreach(self, block: Foreach, tree: Mapping[str, Any]) -> Foreach:
         block.at_once = block.node.component.at_once
         block.next, block.done = tree["next"], tree["done"]
+        if "loop_batch" in tree:
+            count, counts, notes = tree["loop_batch"]
+            before = counts and {path: (own, output) for path, (own, output) in counts}
+            block.batch = LoopBatch(count, before, [StepNote(*note) for note in notes])
         block.early = {int(n): self.documents(part) for n, part in tree["early"].items()}
         for number, part in tree["active"].items():
             block.active[int(number)] = self.sequence(part, block.steps, block, number)

@@ -7,7 +7,7 @@ Invariant: restoring an encoded position yields frames that produce the same req
 """
 
 from collections.abc import Collection, Mapping
-from dataclasses import asdict, dataclass, replace
+from dataclasses import asdict, astuple, dataclass, replace
 from itertools import islice
 from typing import Any, Final
 
@@ -58,6 +58,8 @@ from molecule.model.runtime.execution_states import WaitReason
 from molecule.model.runtime.failures.error_details import RECORD_NAME
 
 VERSION: Final = 2
+LOOP_BATCH_RULES: Final = 13
+"""The first rules version whose nodes all read a position with a `loop_batch`."""
 
 
 @dataclass(slots=True)
@@ -443,6 +445,9 @@ class _FrameEncoder:
             tree["copy"] = True
         if isinstance(block, Foreach) and block.is_spread:
             tree["spread"] = True
+        if isinstance(block, Foreach) and (batch := block.batch):
+            counts = batch.counts and list(map(list, batch.counts.items()))
+            tree["loop_batch"] = [batch.count, counts, list(map(astuple, batch.notes))]
         if not isinstance(block, Paths):
             tree["started"] = block.started_at_ms
         return tree

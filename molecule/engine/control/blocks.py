@@ -30,6 +30,7 @@ from molecule.engine.flow.failures import (
     in_doubt_branches,
 )
 from molecule.engine.operations import child_executions, waits
+from molecule.engine.operations.batching import loop_batches
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.state.frames import (
@@ -174,22 +175,27 @@ def resume(run: Run, block: Scope) -> None:
 
 def start_iterations(run: Run, block: Foreach) -> None:
     """Start `foreach` iterations up to the concurrency limit; complete the block if none remain."""
-    while len(block.active) < block.at_once and block.next < block.items:
-        number = block.next
-        is_unloaded = block.inputs.has_batches and number not in block.loaded
+    while len(block.active) < block.at_once and block.next < block.items and not block.batch:
+        number, count = block.next, loop_batches.next_count(run, block)
+        if count > 1 and block.active:
+            return
+        is_unloaded = block.inputs.has_batches and (count > 1 or number not in block.loaded)
         is_loose = windows.is_loose(run, block.sequence, block.outputs, 1 if is_unloaded else 0)
         if (is_unloaded or is_loose) and not run.has_store:
             run.with_batches(block.node, partial(start_iterations, run, block))
             return
         if is_loose:
             block.outputs = windows.packed(run, block.outputs)
-        if is_unloaded:
-            windows.load_iterations(run, block)
-        block.next += 1
-        start = number * block.size
-        item = DocumentList(
-            block.loaded.get(number) or block.inputs.between(start, start + block.size)
-        )
+        if count > 1:
+            item = loop_batches.start(run, block, count)
+        else:
+            if is_unloaded:
+                windows.load_iterations(run, block)
+            start = number * block.size
+            item = DocumentList(
+                block.loaded.get(number) or block.inputs.between(start, start + block.size)
+            )
+        block.next += count
         if block.is_spread:
             child = child_executions.iteration_sequence(run, block, item, str(number))
         else:
@@ -268,11 +274,12 @@ def _item_ended(run: Run, block: Foreach, child: Sequence) -> None:
     del block.active[number]
     if not block.node.component.passes_output:
         child.documents = DocumentList()
-    if block.node.component.ordered:
+    count = loop_batches.finish(run, block)
+    if block.node.component.ordered and count == 1:
         block.early[number] = child.documents
     else:
         block.outputs.extend(child.documents)
-        block.done += 1
+        block.done += count
     while block.done in block.early:
         block.outputs.extend(block.early.pop(block.done))
         block.done += 1
@@ -413,7 +420,8 @@ def _complete(run: Run, block: Scope) -> None:
         return
     if isinstance(block, Try) and block_results.into_field(block.node):
         block.outputs = block_results.with_result(run, block, _remaining_inputs(run, block))
-    in_doubt_branches.record_block_in_timeline(run, block, block.outputs.count)
+    detail = loop_batches.explanation(run, block) if isinstance(block, Foreach) else ""
+    in_doubt_branches.record_block_in_timeline(run, block, block.outputs.count, detail=detail)
     if run.facts.part_of and block.sequence.parent is None:
         run.lost |= block.lost.ids
     if _is_unordered(block):

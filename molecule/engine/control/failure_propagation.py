@@ -10,6 +10,7 @@ from molecule.definition.process.model import OnError
 from molecule.engine.control import blocks, parallel_paths
 from molecule.engine.flow.failures import compensation, error_catching
 from molecule.engine.operations import effects
+from molecule.engine.operations.batching import loop_batches
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.recovery import resume_points
 from molecule.engine.state.frames import (
@@ -21,6 +22,7 @@ from molecule.engine.state.frames import (
     Sequence,
     Try,
     children,
+    tentative_loop,
 )
 from molecule.engine.state.run_state import Run
 
@@ -32,6 +34,10 @@ def unwind(run: Run, sequence: Sequence, failure: Failure) -> None:
     if isinstance(sequence.parent, Compensation):
         run.keep_failure(failure.step, replaces=True)
         compensation.on_failure(run, sequence.parent, failure)
+        return
+    if loop := tentative_loop(sequence):
+        loop_batches.discard(run, loop)
+        blocks.start_iterations(run, loop)
         return
     child = sequence
     block: Block | None = sequence.parent

@@ -38,6 +38,7 @@ from molecule.engine.state.frames import (
     Effects,
     Running,
     Sequence,
+    is_in_loop_batch,
 )
 from molecule.engine.state.run_state import Run
 from molecule.engine.windowing import progress, windows
@@ -106,7 +107,9 @@ def on_ran(run: Run, frame: Running, event: StepRan | BatchesRan) -> None:
         run.progress.effects = run.progress.results
         repeated_changes.on_compared(run, node, outcome.repeats)
         frame.question = outcome.question
-    if event.notes or outcome.answers:
+    if node.capabilities.only_logs and is_in_loop_batch(sequence):
+        timeline.record_lines(run, frame, event.notes)
+    elif event.notes or outcome.answers:
         for note in event.notes if node.capabilities.drops_unmatched else ():
             if note.endswith(step_warnings.UNMATCHED_KEYS):
                 step_warnings.report(run, node, note, step_warnings.UNMATCHED_KEYS)

@@ -37,7 +37,7 @@ from molecule.engine.flow.failures import (
 from molecule.engine.flow.step_contexts import EMPTY, ERROR_PROPERTY
 from molecule.engine.protocol import rejected_records
 from molecule.engine.protocol.failures import MAY_NOT_RECUR, OUTPUT_ERROR_CODE, Failure, as_variable
-from molecule.engine.state.frames import Effects, Foreach, Paths, Scope, Sequence
+from molecule.engine.state.frames import Effects, Foreach, Paths, Scope, Sequence, tentative_loop
 from molecule.engine.state.run_state import Run
 from molecule.formats.reported_rows import LocatedReply
 from molecule.formats.streaming_split import Parts
@@ -207,6 +207,9 @@ def apply_on_error(
 ) -> list[Document] | None:
     """Apply `on_error`; return the documents that continue, or None if the whole step fails."""
     failure = failure.at(node.path)
+    if tentative_loop(sequence):
+        run.fail_step(sequence, failure)
+        return None
     if failure.step == node.path:
         frame = sequence.inner
         run.note_failure(node, document, frame.request if isinstance(frame, Effects) else None)

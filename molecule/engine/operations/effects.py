@@ -67,6 +67,7 @@ from molecule.engine.operations.batching import (
     intent_groups,
     joint_rows,
     joint_writes,
+    loop_batches,
     rejected_rows,
     table_writes,
 )
@@ -97,6 +98,7 @@ from molecule.engine.state.frames import (
     Prepared,
     Sequence,
     Stage,
+    tentative_loop,
 )
 from molecule.engine.state.run_state import Run
 from molecule.engine.windowing import progress, windows
@@ -320,6 +322,7 @@ def perform(run: Run, frame: Effects) -> None:
             facts=write_facts.describe(run, frame),
             block=write_facts.block_input(run, frame) if frame.node.members else None,
             following=operation_progress.following_reads(run, frame),
+            table_questions=loop_batches.table_questions(run, frame),
         ),
     )
 
@@ -420,6 +423,8 @@ def on_performed(run: Run, frame: Effects, event: RequestPerformed) -> None:
         source_checks.on_performed(run, frame)
     _record_detail(frame, event.reply.detail)
     run.quoted.update(event.quoted)
+    for loop, is_independent in event.table_answers:
+        run.independent_tables[loop, frame.node.connection or ""] = is_independent
     for key in event.reply.cluster_effects:
         run.confirm(key, "sent")
         run.wants_commit = True
@@ -577,6 +582,9 @@ def _on_batch_written(run: Run, frame: Effects, state: Batching, event: RequestP
 
 def _on_batch_failed(run: Run, frame: Effects, state: Batching, failure: Failure) -> None:
     """Send the request again without its refused rows, or else divide its documents."""
+    if tentative_loop(frame.sequence):
+        run.fail_step(frame.sequence, failure)
+        return
     if failure.refused and is_batch(_current(frame)) and not run.has_store:
         run.with_batches(frame.node, partial(_on_batch_failed, run, frame, state, failure))
         return

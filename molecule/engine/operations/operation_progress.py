@@ -22,6 +22,7 @@ from molecule.engine.state.frames import (
     Prepared,
     Stage,
     enclosing_compensation,
+    is_in_loop_batch,
 )
 from molecule.engine.state.run_state import Run
 from molecule.engine.windowing import progress
@@ -132,6 +133,8 @@ def following_reads(run: Run, frame: Effects) -> tuple[tuple[Request, EffectKey]
         return ()
     if frame.tries or frame.pages or node.effect_key is not None:
         return ()
+    if is_in_loop_batch(frame.sequence):
+        return ()  # The loop's `concurrency` limits the requests in flight.
     requests = (
         (item.request, table_writes.effect_key(run, frame, item))
         for item in islice(frame.batch, 1, None)

@@ -17,7 +17,7 @@ from molecule.engine.protocol.events import RequestFailed
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import LaterRequest
 from molecule.engine.protocol.outage_waits import NO_LIMITS, OutageWait, WaitLimits
-from molecule.engine.state.frames import Block, Compensation, Effects
+from molecule.engine.state.frames import Block, Compensation, Effects, is_in_loop_batch
 from molecule.engine.state.run_state import Run
 from molecule.model.document import count_documents
 from molecule.model.effect import Blame, Effect
@@ -75,6 +75,8 @@ def later_requests(run: Run, frame: Effects) -> tuple[LaterRequest, ...]:
     if frame.outage is None or not (frame.waits_for_target and _holds_back_list(frame)):
         return ()
     if run.held.repeats or run.process.definition.batching.orders_writes:
+        return ()
+    if is_in_loop_batch(frame.sequence):
         return ()
     earlier: set[str] = set()
     later = []

@@ -198,6 +198,8 @@ class RequestPerformed:
     """The secrets that the reply's data contains, each with the name of its credential."""
     has_earlier: bool = False
     """Whether the reply's values start with the request's `earlier` values."""
+    table_answers: tuple[tuple[str, bool], ...] = ()
+    """The result for each loop of the request's `table_questions`."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -10,6 +10,7 @@ from collections.abc import Callable, Container, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Literal, Protocol, runtime_checkable
 
+from molecule.component.batches.table_uses import TableUse
 from molecule.component.contract import Request, StepContext, Table
 from molecule.component.failed_records import RecordBlock
 from molecule.component.http_response import Answer
@@ -417,6 +418,8 @@ class PerformRequest:
     block: BlockInput | None = None
     following: tuple[tuple[Request, EffectKey], ...] = ()
     """The independent reads of the next documents, which the shell may send before their turn."""
+    table_questions: tuple[tuple[str, tuple[TableUse, ...]], ...] = ()
+    """The loops for which the shell runs the step's `check_tables` if the request succeeds."""
 
 
 @dataclass(slots=True)

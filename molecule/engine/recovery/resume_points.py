@@ -175,6 +175,9 @@ def rewind(run: Run) -> int:
         # A streaming step includes the `foreach` after it.
         end = sequence.index + 1 + (len(inner.steps) if isinstance(inner, Streamed) else 0)
         current.extend(step.path for step in sequence.steps[:end][-1:])
+        if isinstance(inner, Foreach) and inner.batch:
+            # A step that a later version adds to the loop might not accept a batch.
+            current.extend(step.path for step in inner.node.all_steps())
         if isinstance(inner, Running) and inner.in_batches and sequence is run.failed_sequence:
             sequence.inner = None  # Its output already has some rows of the batch that failed.
         elif isinstance(inner, Effects):

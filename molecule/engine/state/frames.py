@@ -26,6 +26,7 @@ from molecule.data.lists.document_lists import DocumentList
 from molecule.definition.process.model import StepNode
 from molecule.engine.protocol.events import Outcome
 from molecule.engine.protocol.failures import Failure
+from molecule.engine.protocol.instructions import StepNote
 from molecule.engine.protocol.outage_waits import OutageWait, UnclearSends
 from molecule.engine.state.child_execution_steps import parent_steps
 from molecule.engine.state.id_set import IdSet
@@ -379,6 +380,17 @@ class Paths:
 
 
 @dataclass(slots=True, eq=False)
+class LoopBatch:
+    """The iterations that run as one sequence; see `operations/batching/loop_batches.py`."""
+
+    count: int
+    counts: dict[str, tuple[dict[str, int], int]] | None = None
+    """For a tentative batch, the counts and the number of outputs that each step had before it."""
+    notes: list[StepNote] = field(default_factory=list)
+    """The timeline entries that a tentative batch holds back."""
+
+
+@dataclass(slots=True, eq=False)
 class Foreach:
     """The frame of a `foreach`, which runs at most `at_once` items (document batches) at a time.
 
@@ -407,6 +419,10 @@ class Foreach:
     steps: tuple[StepNode, ...] = field(init=False)
     loaded: dict[int, list[Document]] = field(default_factory=dict)
     """If the input has batches, the documents of the running and the next items."""
+    batch: LoopBatch | None = None
+    """Set if the only active sequence runs several items."""
+    batch_max: int = 0
+    """The most items for the next batch, if one was discarded. Checkpoints do not keep it."""
 
     def __post_init__(self) -> None:
         self.steps = parent_steps(self.node) if self.is_spread else self.node.paths["steps"]
@@ -606,6 +622,24 @@ def enclosing_repeats(sequence: Sequence) -> list[Repeat]:
             repeats.append(block)
         block = block.sequence.parent
     return repeats
+
+
+def enclosing_loops(sequence: Sequence) -> Iterator[Foreach]:
+    """Yield the enclosing `foreach` blocks, innermost first, stopping at a `verify` or `undo`."""
+    while isinstance(block := sequence.parent, Scope):
+        if isinstance(block, Foreach):
+            yield block
+        sequence = block.sequence
+
+
+def is_in_loop_batch(sequence: Sequence) -> bool:
+    """Return whether the sequence's documents may belong to different iterations."""
+    return any(loop.batch for loop in enclosing_loops(sequence))
+
+
+def tentative_loop(sequence: Sequence) -> Foreach | None:
+    """Return the loop whose batch any failure in this sequence discards."""
+    return next((one for one in enclosing_loops(sequence) if one.batch and one.batch.counts), None)
 
 
 def enclosing_parents(sequence: Sequence) -> list[Parents]:

@@ -51,6 +51,7 @@ from molecule.engine.state.frames import (
     enclosing_compensation,
     enclosing_parents,
     enclosing_repeats,
+    tentative_loop,
     walk,
 )
 from molecule.engine.state.message_writes import MessageWrites
@@ -120,6 +121,8 @@ class ExecutionFacts:
     """Whether the cluster stores the claims of long lists and the records of reads."""
     batches_writes: bool = True
     """Whether a request may write several documents. A mocked target responds to each one."""
+    batches_loops: bool = field(default=False, kw_only=True)
+    """Whether independent iterations of a `foreach` may run together."""
     waits_for_targets: bool = field(default=False, kw_only=True)
     """Whether `options.outage_wait` applies, because no caller waits for this attempt."""
     keeps_failures: bool = False
@@ -375,6 +378,8 @@ class Run:
         self.parent_bytes = 0
         """The size of the parents that this attempt has stored with dead letters."""
         self.message_writes = MessageWrites()
+        self.independent_tables: dict[tuple[str, str], bool] = {}
+        """By loop and connection, what its catalog has shown; see `batching/loop_batches.py`."""
         self.blamed_records: dict[str, int] = {}
         """By step, the consecutive records that were blamed for a possible outage."""
         self.outage_limits: dict[str, int] = {}
@@ -712,13 +717,15 @@ class Run:
         """
         is_late, compensation = False, None
         if sequence.parent is not None:
+            if (loop := tentative_loop(sequence)) and loop.batch:
+                loop.batch.notes.append(self._with_warning(note))
+                return
             iterations_max = self.limits.timeline_iterations_max
             is_late = any(block.round > iterations_max for block in enclosing_repeats(sequence))
             compensation = enclosing_compensation(sequence)
         if (node.config.in_verify or (is_late and compensation is None)) and not note.error:
             return
-        if warning := self.warnings.pop(node.path, ""):
-            note = replace(note, detail="\n".join(filter(None, (warning, note.detail))))
+        note = self._with_warning(note)
         if compensation is not None:
             prefix = f"{COMPENSATION_PREFIX}{compensation.current.value['step']}"
             note = replace(note, detail="\n".join(filter(None, (prefix, note.detail))))
@@ -730,6 +737,11 @@ class Run:
             or compensation is not None
         ):
             self.unsent.notes.append(note)
+
+    def _with_warning(self, note: StepNote) -> StepNote:
+        if warning := self.warnings.pop(note.step, ""):
+            return replace(note, detail="\n".join(filter(None, (warning, note.detail))))
+        return note
 
     def count_caught(self, node: StepNode, count: int = 1) -> None:
         """Count errors that `node` handled. Errors in `verify` are part of its answer instead."""

@@ -100,7 +100,7 @@ def open_restored(run: Run) -> None:
     """Make the batches of blocks and of `$parent` searchable. Checkpoints hold no indexes."""
     registries = [run.parents]
     for frame in [sequence.inner for root in run.roots for sequence in walk(root)]:
-        if isinstance(frame, Foreach) and frame.inputs.has_batches:
+        if isinstance(frame, Foreach) and frame.inputs.has_batches and not frame.batch:
             load_iterations(run, frame)
         elif isinstance(frame, Scope):
             run.lists.searchable(frame.inputs)

@@ -32,6 +32,7 @@ FIELDS: Final[dict[tuple[str, str], int]] = {
     ("file.watch", "if_duplicate=auto"): 13,
     ("file.write", "charset=cp932"): 13,
     ("file.write", "if_incomplete"): 13,
+    ("foreach", "batch"): 13,
     ("ftp.read", "charset=cp932"): 13,
     ("ftp.read", "format=mt940"): 13,
     ("ftp.watch", "charset=cp932"): 13,

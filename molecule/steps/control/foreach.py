@@ -42,6 +42,12 @@ _AT_ONCE_MAX: Final = 1_000
                 "discard that output and save memory.",
                 default=True,
             ),
+            "batch": Field.choice(
+                "With `auto`, independent iterations run together, with the same results. Use "
+                "`never` if an API that the loop reads depends on the rows that the loop writes.",
+                ("auto", "never"),
+                default="auto",
+            ).added_in("0.9.0"),
             "spread": Field.boolean(
                 "Distribute iterations across nodes, `concurrency` at a time. The parent "
                 "execution waits without holding a worker slot."
@@ -67,6 +73,7 @@ class Foreach(CoreCapabilities, standard=True):
         self.at_once = config.integer("concurrency")
         self.passes_output = config.boolean("pass_output")
         self.ordered = config.boolean("ordered")
+        self.may_batch = config.text("batch") == "auto"
         self.spread = config.boolean("spread")
         if self.spread and self.at_once == 1:
             raise InvalidConfig(

@@ -51,6 +51,7 @@ def execution_facts(
         reconciled_keys=frozenset(order.reconciled_keys),
         waits_for_targets=order.waits_for_targets,
         batches=batches,
+        batches_loops=batches and order.rules >= positions.LOOP_BATCH_RULES,
         batches_dead_letters=is_stored,
         has_key_sets=batches,
         input_ms=(order.input_ms or order.submitted_at_ms) if is_stored else 0,

@@ -65,7 +65,7 @@ from molecule.worker.node_client.assignment_client import AssignmentClient
 from molecule.worker.node_client.kernel_lease import Lease, boottime_us
 from molecule.worker.runtime.opened_process import OpenedProcess
 from molecule.worker.security import login_backoff
-from molecule.worker.steps import component_calls
+from molecule.worker.steps import component_calls, table_checks
 from molecule.worker.steps.list_reading import ListReading
 from molecule.worker.steps.long_lists import LongLists
 from molecule.worker.steps.write_preparation import PreparedWrite
@@ -429,8 +429,10 @@ class RequestSender:
         batched = None
         if item.earlier is not None:
             batched = await self._long_lists.in_batches(result, item.earlier)
+        answers = await table_checks.answer(item, client) if item.table_questions else ()
+        reply, has_earlier = batched or result, batched is not None
         return RequestPerformed(
-            item.call, self._now_ms(), spent_us, batched or result, quotes, batched is not None
+            item.call, self._now_ms(), spent_us, reply, quotes, has_earlier, table_answers=answers
         )
 
     def _start_reading(

@@ -18,7 +18,7 @@ from molecule.component.data_flow import DataFlow, Records
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.sql import stored_results
-from molecule.connectors.sql.bulk import effect_ledger
+from molecule.connectors.sql.bulk import effect_ledger, table_links
 from molecule.connectors.sql.bulk.claims import Claims
 from molecule.connectors.sql.call import SqlCall
 from molecule.connectors.sql.connector import Sql
@@ -105,6 +105,7 @@ class Transaction(CoreCapabilities, standard=True):
     data_flow = DataFlow(records=Records.KEEPS)
     path_settings = ()
     default_output = "keep"
+    check_tables = staticmethod(table_links.are_independent)
 
     def __init__(self, config: Config) -> None:
         members: Sequence[Member] = config.anything("steps")

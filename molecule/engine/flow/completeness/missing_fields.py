@@ -5,6 +5,7 @@ batches, filtered or iterated later.
 """
 
 from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import replace
 from itertools import chain, compress
 from typing import Final
 
@@ -18,7 +19,7 @@ from molecule.engine.flow import selection
 from molecule.engine.flow.completeness import field_search
 from molecule.engine.flow.completeness.field_search import Owners, Part
 from molecule.engine.protocol.failures import Failure
-from molecule.engine.state.frames import Sequence, Streamed
+from molecule.engine.state.frames import Sequence, Streamed, is_in_loop_batch
 from molecule.engine.state.run_state import Run
 from molecule.expression.field_paths import FieldPath
 from molecule.model.document import Document
@@ -170,13 +171,15 @@ def _account(
     for path, owners in absent.items():
         if path not in reads or not owners.count:
             continue
+        # The records of different iterations are not evidence about one list.
+        judged = replace(owners, count=1) if is_in_loop_batch(sequence) else owners
         if reads[path].has_default:
-            missing = _judge_defaulted(run, source, path, reads[path], owners)
+            missing = _judge_defaulted(run, source, path, reads[path], judged)
             if not missing.is_suspect:
                 continue
             run.ledger.count(source.step, field_counts.DEFAULTED + missing.field)
         else:
-            missing = _judge(run, source, path, reads[path], owners)
+            missing = _judge(run, source, path, reads[path], judged)
         run.ledger.count(source.step, missing.count_name, owners.count)
         if missing.evidence is Evidence.CERTAIN:
             certain.append(missing)

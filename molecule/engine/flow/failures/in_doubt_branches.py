@@ -136,7 +136,7 @@ def _copy_with_only(sequence: Sequence, document: Document) -> Sequence:
 
 
 def record_block_in_timeline(
-    run: Run, block: Scope, output_count: int, failure: Failure | None = None
+    run: Run, block: Scope, output_count: int, failure: Failure | None = None, detail: str = ""
 ) -> None:
     """Add the timeline entry of a finished block; each detached copy gets its own entry.
 
@@ -144,7 +144,8 @@ def record_block_in_timeline(
     """
     if isinstance(block, Paths):
         return
-    detail = f"rounds: {block.round}" if isinstance(block, Repeat) else ""
+    if isinstance(block, Repeat):
+        detail = f"rounds: {block.round}"
     if isinstance(block, Try) and block.caught:
         detail = f"failed individually: {len(block.caught)}"
     if isinstance(block, Try) and block.attempt > 1:

@@ -1,0 +1,1 @@
+"""Compare batched loops with one iteration at a time, on real tables."""
