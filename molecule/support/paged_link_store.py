@@ -23,7 +23,16 @@ from molecule.model.sync.history import Entry, Retention, Selection, Span
 from molecule.model.sync.history_layout import ROW_LINES_MAX
 from molecule.model.sync.link_edits import LinkEdits, LinkEntries
 from molecule.model.sync.link_layout import PAGE_LINKS, IndexEntry, Summary
-from molecule.model.sync.links import SIDE_NAMES, SIDES, Link, LinkChange, RecordId, State, Status
+from molecule.model.sync.links import (
+    SIDE_NAMES,
+    SIDES,
+    Link,
+    LinkChange,
+    RecordId,
+    Settled,
+    State,
+    Status,
+)
 
 INTENT_BYTES_MAX: Final = 1024 * 1024
 LINK_BYTES_MAX: Final = 2 * INTENT_BYTES_MAX
@@ -183,13 +192,22 @@ class PagedLinkStore:
 
     async def links(self, record: str, side: int, ids: Sequence[RecordId]) -> list[Link | None]:
         """Return the link of each ID."""
-        links: list[Link | None] = []
+        lines = await self._lines(record, side, ids)
+        return [layout.decode_link(line) if line else None for line in lines]
+
+    async def settled(
+        self, record: str, side: int, ids: Sequence[RecordId]
+    ) -> list[Settled | None]:
+        """Return `Link.settled` for each ID, or None if it has no link."""
+        return [layout.decode_settled(line, side) for line in await self._lines(record, side, ids)]
+
+    async def _lines(self, record: str, side: int, ids: Sequence[RecordId]) -> list[bytes]:
+        lines: list[bytes] = []
         for start in range(0, len(ids), _LINKS_AT_ONCE):
             async with self._turn:
                 view, some = await self._view(record), ids[start : start + _LINKS_AT_ONCE]
-                lines = await view.lines(layout.index_entries(view.summary.salt, side, some))
-            links += [layout.decode_link(line) if line else None for line in lines]
-        return links
+                lines += await view.lines(layout.index_entries(view.summary.salt, side, some))
+        return lines
 
     async def page(
         self, record: str, state: State | None, after: str = ""

@@ -36,6 +36,9 @@ _LINK_FIELDS: Final = attrgetter(*(one.name for one in fields(links.Link)))
 _TRAIL: Final = [one.name for one in fields(links.Link)].index("trail") - len(fields(links.Link))
 _STATES: Final = {state.value: state for state in links.State}
 _LINE_STARTS: Final = {state: b'["%b"' % state.encode() for state in links.State}
+_AGREED: Final = _LINE_STARTS[links.State.AGREED]
+_TRAIL_AT: Final = len(fields(links.Link)) + _TRAIL
+_DOUBT: Final = Trail._fields.index("doubt")
 _START: Final = itemgetter(slice(8))
 """Returns enough of a line to identify its state."""
 _BY_START: Final = {_START(start): state for state, start in _LINE_STARTS.items()}
@@ -193,11 +196,21 @@ def decode_link(line: bytes) -> links.Link:
         intent = links.Intent(*intent)
     lost, approved = _lost_values(lost), approved and links.WriteKind(approved)
     link = links.Link(ids, agreed, _STATES[state], attention, intent, lost, cycle, approved, *rest)
-    if link.accepted:
-        link.accepted = tuple(link.accepted)
+    link.accepted = tuple(link.accepted)
     if link.trail is not None:
         link.trail = Trail.decode(link.trail)
     return link
+
+
+def decode_settled(line: bytes, side: int) -> links.Settled | None:
+    """Return `decode_link(line).settled(side)`, without building the link."""
+    if not line.startswith(_AGREED):
+        return None
+    parts = orjson.loads(line) if line.endswith(b" ") else payload.decode_value(line)
+    trail = parts[_TRAIL_AT] if len(parts) > _TRAIL_AT else None
+    if parts[3] is not None or None in parts[1] or (trail and trail[_DOUBT:] and trail[_DOUBT]):
+        return None
+    return parts[2][side], Trail.decode(trail) if trail and trail[0][side] is not None else None
 
 
 def _lost_values(stored: list[list[Any]]) -> tuple[links.LostValue, ...]:

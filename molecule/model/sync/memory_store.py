@@ -5,7 +5,7 @@ from collections import Counter, defaultdict
 from collections.abc import AsyncIterator, Mapping, Sequence
 
 from molecule.model.sync.history import Entry, Retention, Selection, Span
-from molecule.model.sync.links import SIDES, Link, LinkChange, RecordId, State, Status
+from molecule.model.sync.links import SIDES, Link, LinkChange, RecordId, Settled, State, Status
 
 
 class MemoryLinkStore:
@@ -21,6 +21,12 @@ class MemoryLinkStore:
     async def links(self, record: str, side: int, ids: Sequence[RecordId]) -> list[Link | None]:
         """Return the link of each ID."""
         return [self._links[record].get((side, str(one))) for one in ids]
+
+    async def settled(
+        self, record: str, side: int, ids: Sequence[RecordId]
+    ) -> list[Settled | None]:
+        """Return `Link.settled` for each ID, or None if it has no link."""
+        return [one and one.settled(side) for one in await self.links(record, side, ids)]
 
     async def page(
         self, record: str, state: State | None, after: str = ""

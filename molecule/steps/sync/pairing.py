@@ -190,7 +190,30 @@ class Pairing:
             shown = {name: shown[name] for name in self.rules.match}
         elif self.rules.children and shown is not None:
             shown = labelled(self.rules, link, side, shown)
-        return shown != seen and (shown is None or all_stored(shown) != seen)
+        return shown != seen and _differs_as_stored(shown, seen)
+
+    async def unsettled(self, side: int, records: Sequence[SyncRecord]) -> Sequence[SyncRecord]:
+        """Leave out the listed records that still show the values of a link without a question.
+
+        Most records of a poll are like that, and this check needs only a part of their links.
+        """
+        if self.rules.children or not records:
+            return records
+        settled = await self.store.settled(self.rules.name, side, [one.id for one in records])
+        others = []
+        for record, one in zip(records, settled, strict=True):
+            if one is None or (
+                (shown := self.shown_by(side, record)) != one[0]
+                and _differs_as_stored(shown, one[0])
+            ):
+                others.append(record)
+            elif one[1] is not None:
+                self.suspicions.note_unchanged(one[1], side)
+        return others
+
+
+def _differs_as_stored(shown: Values | None, seen: Values | None) -> bool:
+    return shown is None or all_stored(shown) != seen
 
 
 @dataclass(slots=True)

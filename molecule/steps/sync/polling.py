@@ -187,8 +187,10 @@ class Poller:
         async for page in pairing.pages(side, cursor):
             records = [one for one in page.records if present.add(one.id)]
             new, changed, last = {}, [], page
-            links = await pairing.links(side, [one.id for one in records])
-            for record, link in zip(records, links, strict=True):
+            unsettled = await pairing.unsettled(side, records)
+            ids = [one.id for one in unsettled]
+            links = await pairing.links(side, ids)
+            for record, link in zip(unsettled, links, strict=True):
                 if link is None:
                     new[record.id] = record
                 elif pairing.differs(link, side, record):
@@ -197,7 +199,7 @@ class Poller:
                     if link.is_paired and link.state not in _NOT_QUEUED:
                         self.reconciler.remember(side, record)
                 else:
-                    pairing.suspicions.note_unchanged(link, side)
+                    pairing.suspicions.note_unchanged(link.trail, side)
             linked += len(records) - len(new)
             await self._queue(changed, State.CHANGED, has_new_values=True)
             removed = await pairing.links(side, list(dict.fromkeys(page.removed)))
@@ -207,7 +209,7 @@ class Poller:
             joining = [key for key, one in new.items() if pairing.may_join(side, one)]
             await self.reconciler.reconcile(side, joining, new)
             if scan is not None:
-                await scan.observe(records, links)
+                await scan.observe(records, dict(zip(ids, links, strict=True)))
         await signs.confirm()
         if cursor is None and linked != expected:
             has_absent = False

@@ -1,10 +1,10 @@
 """Search a side through its `find`, with the result that an index of its whole list would give."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from molecule.component.sync.sides import SyncRecord
-from molecule.model.sync.links import SIDE_NAMES, TARGET, Link, State, Status
+from molecule.model.sync.links import SIDE_NAMES, TARGET, Link, RecordId, State, Status
 from molecule.steps.sync.candidates.first_load import FirstLoad
 from molecule.steps.sync.candidates.index import INDEX_RECORDS_MAX, Candidates, Index
 from molecule.steps.sync.candidates.spelling import Form, Spellings, has_other_certain_spellings
@@ -42,11 +42,12 @@ class SpellingScan:
         return cls(pairing, side, Spellings.decode(stored)) if stored else None
 
     async def observe(
-        self, records: Sequence[SyncRecord], links: Sequence[Link | None] | None = None
+        self, records: Sequence[SyncRecord], links: Mapping[RecordId, Link | None] | None = None
     ) -> list[SyncRecord]:
         """Take note of a page, and return the candidates that only the list reveals.
 
-        A linked record is a candidate only for a certain match. The `links` may be outdated.
+        A linked record is a candidate only for a certain match. The `links` may be outdated, and
+        leave out the records that `Pairing.unsettled` does.
         """
         self.spellings.pages += self._is_whole
         rows = [(one, self._index.values_of(one)) for one in records]
@@ -55,22 +56,28 @@ class SpellingScan:
                 self.unusual_of(rows[:_SAMPLE_MAX])
             rows = self._candidates(rows, links)
         rows = self.unusual_of(rows)
-        current = await self._pairing.links(self._side, [one.id for one, _ in rows])
-        rows = self._candidates(rows, current)
+        ids = [one.id for one, _ in rows]
+        current = await self._pairing.links(self._side, ids)
+        rows = self._candidates(rows, dict(zip(ids, current, strict=True)))
         for _, values in rows:
             self.spellings.add_unusual(values)
         return [one for one, _ in rows]
 
     def _candidates(
-        self, rows: Sequence[tuple[SyncRecord, list[Any]]], links: Sequence[Link | None]
+        self, rows: Sequence[tuple[SyncRecord, list[Any]]], links: Mapping[RecordId, Link | None]
     ) -> list[tuple[SyncRecord, list[Any]]]:
-        rules, side = self._pairing.rules, self._side
         return [
-            (record, values)
-            for (record, values), link in zip(rows, links, strict=True)
-            if _counts(values, link)
-            or (link and values and may_be_unlinked(rules, link, side, values))
+            row
+            for row in rows
+            if has_other_certain_spellings(row[1])
+            or (row[0].id in links and self._may_be_free(row[1], links[row[0].id]))
         ]
+
+    def _may_be_free(self, values: list[Any], link: Link | None) -> bool:
+        # A link in doubt may have the ID of a different record.
+        if link is None or not link.is_paired or link.state is State.DELETED or link.doubt:
+            return True
+        return bool(values) and may_be_unlinked(self._pairing.rules, link, self._side, values)
 
     def unusual_of(
         self, rows: Sequence[tuple[SyncRecord, list[Any]]]
@@ -204,12 +211,6 @@ class Finder:
         )
         if warning not in self._pairing.evidence.warnings:
             self._pairing.evidence.warnings.append(warning)
-
-
-def _counts(values: list[Any], link: Link | None) -> bool:
-    is_free = link is None or not link.is_paired or link.state is State.DELETED
-    # A link in doubt may have the ID of a different record.
-    return is_free or bool(link and link.doubt) or has_other_certain_spellings(values)
 
 
 def merged(found: Candidates, listed: Candidates) -> Candidates:

@@ -62,7 +62,10 @@ def is_certain(values: list[Any], others: list[Any]) -> bool:
 
 def has_other_certain_spellings(values: list[Any]) -> bool:
     """Return whether a different string can be a certain match."""
-    return any(type(one) is str and ("@" in one or one != one.strip()) for one in values)
+    for one in values:  # noqa: SIM110 - a generator triples the cost for each listed record
+        if type(one) is str and ("@" in one or one != one.strip()):
+            return True
+    return False
 
 
 class Form(NamedTuple):

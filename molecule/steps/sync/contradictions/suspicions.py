@@ -76,9 +76,9 @@ class Suspicions:
     _updates: Counter[int] = field(default_factory=Counter)
     _copied: dict[tuple[str, int, Sign], list[RecordId]] = field(default_factory=dict)
 
-    def note_unchanged(self, link: Link, side: int) -> None:
+    def note_unchanged(self, trail: Trail | None, side: int) -> None:
         """Keep the change time of a listed record that the sync may have written last."""
-        if (trail := link.trail) is None or not isinstance(stamp := trail.stamps[side], float):
+        if trail is None or not isinstance(stamp := trail.stamps[side], float):
             return
         # Unrelated changes often share a whole second, but only a transaction shares a fraction.
         if stamp % 1 and (trail.overwritten or (trail.created and trail.created[0] == side)):

@@ -59,7 +59,7 @@ async def recall_writes(pairing: Pairing, side: int) -> None:
         stamp = link.trail.stamps[side] if link and link.trail else None
         # A later time is that of a user's edit, whose transaction may have several events.
         if link and stamp is not None and stamp < at_ms / 1000 + _CLOCK_TOLERANCE_S:
-            pairing.suspicions.note_unchanged(link, side)
+            pairing.suspicions.note_unchanged(link.trail, side)
 
 
 def _kept_sign(kept: tuple[int, ...], intent: Intent) -> Sign | None:

@@ -2,6 +2,7 @@
 
 import random
 from dataclasses import replace
+from unittest import mock
 
 import pytest
 
@@ -9,9 +10,10 @@ from molecule.cluster.rules import standby_protection
 from molecule.cluster.rules.data import sync_pages
 from molecule.model.errors import Forbidden, StepError
 from molecule.model.runtime.versions.version_traits import SYNCS_RECORD
-from molecule.model.sync import link_edits
+from molecule.model.sync import link_edits, link_layout
 from molecule.model.sync.links import Attention, Intent, Link, LostValue, State, Status, WriteKind
 from molecule.model.sync.memory_store import MemoryLinkStore
+from molecule.model.sync.trails import Doubt, Trail
 from molecule.model.types.exact_number import ExactNumber
 from molecule.node.monitoring import sync_gauges
 from molecule.support import paged_link_store
@@ -57,6 +59,9 @@ async def random_change(rng, model):
     new.state, new.agreed, new.lost = rng.choice(list(State)), [values, {}], lost
     new.attention, new.approved = rng.choice([(None, None), (attention, WriteKind.DELETE)])
     new.intent = rng.choice([None, Intent(1, WriteKind.UPDATE, values, {}, {}, lost)])
+    trails = [Trail(), Trail((1.5, None), (1, 7)), Trail((None, 2), doubt=(0, Doubt.DELETED))]
+    new.trail = rng.choice([None, *trails])
+    new.state = rng.choice([new.state, State.AGREED])
     return old, new
 
 
@@ -88,6 +93,7 @@ async def test_random_changes_give_the_same_links_as_in_memory(seed, request):
         store = rng.choice([store, cluster.writer()])
         reader, side = rng.choice([store, cluster.reader()]), number % 2
         assert await reader.links("r", side, IDS) == await model.links("r", side, IDS)
+        assert await reader.settled("r", side, IDS) == await model.settled("r", side, IDS)
         assert await reader.counts("r") == await model.counts("r")
         assert await reader.status("r") == await model.status("r")
         for state in (None, *rng.sample(list(State), 3)):
@@ -179,6 +185,24 @@ async def test_a_record_that_is_too_large_blocks_no_other():
     source.edit(2, name="y")
     await sync.poll()
     assert target.column("name") == ["x", "x", "y"]
+
+
+async def test_a_poll_decodes_only_the_links_of_changed_records():
+    sync = Sync(LinkCluster().writer())
+    source, target = sync.declare("people", (field("code"), field("name")))
+    source.batch_size = target.batch_size = 50
+    for number in range(100):
+        source.add(code=f"c{number}", name="x" * 3 * number)
+    await sync.poll()
+
+    with mock.patch.object(link_layout, "decode_link", wraps=link_layout.decode_link) as decode:
+        await sync.poll()
+        assert decode.call_count == 0
+        source.edit(7, name="edited")
+        await sync.poll()
+
+    assert 0 < decode.call_count < 10
+    assert target.column("name").count("edited") == 1
 
 
 async def test_an_intent_waits_for_a_protected_standby(monkeypatch):
