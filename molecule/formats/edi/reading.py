@@ -8,7 +8,7 @@ that ends inside an interchange raises `UnreadableInput`.
 
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
-from typing import Any, Final
+from typing import Any, Final, override
 
 from molecule.formats.edi.detection import (
     INTERCHANGE_START,
@@ -420,12 +420,22 @@ class _Counter(EdiReader):
     def count(self, raw: RawSegment, tag: str) -> int:
         """Count the records that end at a segment, and return the number of the first."""
         number, tag = self.number, "" if raw.is_irregular else tag
-        if self._message is not None and tag not in self._envelope_tags:
-            self._message.count += 1
-        else:
+        if self._message is None or tag in self._envelope_tags:
             for _ in self._handle_segment(self._interchange, raw, tag):
                 pass
         return number
+
+    @override
+    def _start_message(self, raw: RawSegment) -> OpenMessage:
+        return OpenMessage(self._standard.message, {}, raw)
+
+    @override
+    def _end_message(
+        self, interchange: OpenEnvelope, message: OpenMessage, raw: RawSegment
+    ) -> ReadResult:
+        """Count one record without parsing it, because a valid and a bad message count alike."""
+        self._message = None
+        return self._bad_record(raw, "")
 
 
 def _describe_position(raw: RawSegment, tag: str) -> str:

@@ -42,6 +42,7 @@ class SegmentScanner:
         self._terminator = b"\n"
         self._release = b""
         self._binary: re.Pattern[bytes] | None = None
+        self._regular: re.Pattern[bytes] | None = None
         self._is_indented = False
         self._number = 0
         self._line = 1
@@ -52,6 +53,8 @@ class SegmentScanner:
         self._terminator = self.encode(delimiters.segment)
         self._release = self.encode(delimiters.release)
         self._binary = binary_prefix(self.encode(delimiters.element)) if has_binary else None
+        stops, terminator = re.escape(self._terminator + self._release), re.escape(self._terminator)
+        self._regular = re.compile(rb"(?!BIN|BDS)(?=[A-Z])([^%b\r\n]++)%b" % (stops, terminator))
 
     def encode(self, text: str) -> bytes:
         """Return the bytes that `text` was decoded from, even if they are invalid."""
@@ -91,11 +94,14 @@ class SegmentScanner:
     def is_at(self, start: re.Pattern[bytes]) -> bool:
         """Return whether the next segment starts with a match of `start`."""
         self._skip_space()
-        self._fill(_PREFIX_BYTES)
+        if len(self._buffer) < _PREFIX_BYTES:
+            self._fill(_PREFIX_BYTES)
         return start.match(self._buffer) is not None
 
     def next(self) -> RawSegment | None:
         """Return the next segment, or None if the input ends before a terminator."""
+        if regular := self._next_regular():
+            return regular
         self._skip_space()
         line, column, size, searched = self._line, self._column, 0, self._binary_end()
         terminator, beginning = self._terminator, b""
@@ -126,6 +132,16 @@ class SegmentScanner:
         return RawSegment(
             content, self._number, line, column, size, size > self._bytes_max, is_irregular
         )
+
+    def _next_regular(self) -> RawSegment | None:
+        """Return the next segment if it is buffered, on one line, and not binary or escaped."""
+        match = self._regular and self._regular.match(self._buffer)
+        if not match or (size := match.end()) > self._bytes_max or self._is_indented:
+            return None
+        raw = RawSegment(bytes(match[1]), self._number + 1, self._line, self._column, size)
+        self._number += 1
+        self._drop(size)
+        return raw
 
     def _binary_end(self) -> int:
         """Return the offset of the terminator of a binary segment, or 0 for any other segment.

@@ -21,6 +21,21 @@ _BINARY_DATA: Final = {"BIN": 2, "BDS": 3}
 """The position of the data element in X12's binary segments. The one before holds its size."""
 
 
+class PositionKeys(dict[int, str]):
+    """Keys such as `e3` by position. All segments share the strings of the usual positions."""
+
+    def __init__(self, letter: str) -> None:
+        super().__init__({position: f"{letter}{position}" for position in range(100)})
+        self._letter = letter
+
+    def __missing__(self, position: int) -> str:
+        return f"{self._letter}{position}"
+
+
+_ELEMENT_KEYS: Final = PositionKeys("e")
+_COMPONENT_KEYS: Final = PositionKeys("c")
+
+
 @dataclass(frozen=True, slots=True)
 class Delimiters:
     """The delimiter characters of an interchange. An empty string means "not used"."""
@@ -66,8 +81,15 @@ def parse_segment(text: str, delimiters: Delimiters) -> Segment:
         raise ValueError(f"expected a segment tag at the start of {text[:20]!r}")
     segment: Segment = {"tag": tag}
     component, repetition = delimiters.component, delimiters.repetition
+    is_flat = not (release or component in text or (repetition and repetition in text))
     for position, element in enumerate(elements, start=1):
-        if release or component in element or (repetition and repetition in element):
+        if not element:
+            continue
+        if is_flat or not (
+            release or component in element or (repetition and repetition in element)
+        ):
+            segment[_ELEMENT_KEYS[position]] = [{"c1": element}]
+        else:
             repeated = [
                 _components(each, component, release)
                 for each in _split(element, repetition, release)
@@ -75,16 +97,14 @@ def parse_segment(text: str, delimiters: Delimiters) -> Segment:
             while repeated and not repeated[-1]:
                 repeated.pop()
             if repeated:
-                segment[_key("e", position)] = repeated
-        elif element:
-            segment[_key("e", position)] = [{"c1": element}]
+                segment[_ELEMENT_KEYS[position]] = repeated
     return segment
 
 
 def element_value(segment: Segment, position: int, component: int = 1) -> str:
     """Return one component of an element of a parsed segment, or "" if it is absent."""
-    element = segment.get(f"e{position}")
-    return str(element[0].get(f"c{component}", "")) if element else ""
+    element = segment.get(_ELEMENT_KEYS[position])
+    return str(element[0].get(_COMPONENT_KEYS[component], "")) if element else ""
 
 
 def flatten(segments: list[Segment]) -> list[Segment]:
@@ -92,15 +112,9 @@ def flatten(segments: list[Segment]) -> list[Segment]:
     return [inner for each in segments for inner in (each, *flatten(each.get("segments", [])))]
 
 
-@lru_cache(maxsize=256)
-def _key(kind: str, position: int) -> str:
-    """Return a key such as `e3`. The cache lets all segments share one string."""
-    return f"{kind}{position}"
-
-
 def _components(text: str, delimiter: str, release: str) -> dict[str, str]:
     return {
-        _key("c", position): _unescape(part, release)
+        _COMPONENT_KEYS[position]: _unescape(part, release) if release else part
         for position, part in enumerate(_split(text, delimiter, release), start=1)
         if part
     }

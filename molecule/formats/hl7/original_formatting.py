@@ -96,6 +96,16 @@ def _trimmed(shape: str) -> str:
     return re.sub(r"\^+(?=~|\Z)", "", re.sub(r"&+(?=[\^~]|\Z)", "", shape)).rstrip("~")
 
 
+def may_have_padding(texts: list[str], delimiters: Delimiters) -> bool:
+    """Return False if `record_padding` finds nothing in a header and the segments after it."""
+    separator = delimiters.field
+    for text in texts:
+        if separator not in text or text.endswith(separator):
+            return True
+    start = 4 + len(delimiters.characters)
+    return _shapes(delimiters).padding.search(separator.join(texts), start) is not None
+
+
 def record_padding(text: str, delimiters: Delimiters) -> dict[str, Any]:
     """Return a segment's number of field separators and the shapes of its fields, where needed."""
     padding: dict[str, Any] = {}

@@ -16,6 +16,7 @@ from molecule.formats.hl7.original_formatting import (
     CHARSET,
     LINE_END,
     SPELLING,
+    may_have_padding,
     record_padding,
     segment_key,
 )
@@ -41,6 +42,9 @@ from molecule.formats.text_input import invalid_charset, lines
 _BLOCK_START: Final = re.compile(rb"(?:MSH|[BF]HS)[^\w\s]|[BF]TS(?:[^\w\s]|\s*\Z)")
 _PADDING: Final = b" \t\x00\x0b\x1a\x1c"
 """Ignored before a segment. Captured traffic still has the frame characters of MLLP."""
+_UNPADDED: Final = r"[A-Z][^\r\n]*+(?<![ \0\x1a\x1c])"
+_REGULAR_LINES: Final = re.compile(rf"{_UNPADDED}(?P<end>\r\n|\r|\n)(?:{_UNPADDED}(?P=end))*+")
+"""Matches segments without padding that all have the same line end."""
 _HEADER_OF: Final = {"BTS": "BHS", "FTS": "FHS"}
 _NESTING_MAX: Final = 16
 
@@ -183,9 +187,11 @@ def _declared_codec(header: bytes, content: bytes) -> str:
     text = header.decode("iso-8859-1").rstrip("\r\n")
     if not text.startswith("MSH"):
         return ""
-    segment = parse_segment(text, declared_delimiters(text), "iso-8859-1")
+    delimiters = declared_delimiters(text)
+    own = text.split(delimiters.field)[CHARSET_FIELD - 1 : CHARSET_FIELD]
+    segment = parse_segment(delimiters.field.join(["", *own]), delimiters, "iso-8859-1")
     try:
-        codec = codec_of(text_at(segment, CHARSET_FIELD))
+        codec = codec_of(text_at(segment, 1))
     except InvalidHl7:
         if content.isascii() and b"\x1b" not in content:  # ESC switches ISO 2022 character sets.
             return ""
@@ -198,6 +204,9 @@ def _segment_texts(text: str) -> tuple[list[str], list[str]]:
 
     If segments end with CR, an LF inside a field is data.
     """
+    if regular := _REGULAR_LINES.fullmatch(text):
+        segments = text.split(regular["end"])[:-1]
+        return segments, [regular["end"]] * len(segments)
     header = text.partition("\n")[0]
     ends = rf"\r|\n(?=[A-Z][A-Z0-9]{{2}}{re.escape(text[3:4])})" if "\r" in header else r"[\r\n]"
     padding = _PADDING.decode() + "\n"
@@ -217,9 +226,11 @@ def _record_spelling(header: Segment, texts: list[str], ends: list[str], codec: 
     delimiters = declared_delimiters(texts[0])
     line_end = ends[0].lstrip(" ") or "\r"
     spelling: dict[str, Any] = {} if line_end == "\r" else {LINE_END: line_end}
-    for position, (text, end) in enumerate(zip(texts, ends, strict=True), 1):
-        if entry := record_padding(text, delimiters) | ({} if end == line_end else {"end": end}):
-            spelling[segment_key(text[:3], position)] = entry
+    if ends.count(line_end) < len(ends) or may_have_padding(texts, delimiters):
+        for position, (text, end) in enumerate(zip(texts, ends, strict=True), 1):
+            own_end = {} if end == line_end else {"end": end}
+            if entry := record_padding(text, delimiters) | own_end:
+                spelling[segment_key(text[:3], position)] = entry
     if not (declared := text_at(header, CHARSET_FIELD)):
         is_unexpected = codec != "utf-8"
     else:

@@ -14,6 +14,7 @@ from functools import lru_cache
 from typing import Any, Final
 
 from molecule.formats.decimal_strings import format_decimal
+from molecule.formats.edi.segments import PositionKeys
 
 Segment = dict[str, Any]
 
@@ -31,6 +32,8 @@ _ESCAPE_NAMES: Final = "FSRETP"
 """The letter of each delimiter's escape sequence, in the order of MSH-1 and MSH-2."""
 _HEX: Final = re.compile(r"X((?:[0-9A-Fa-f]{2})+)")
 _COMMAND_LETTERS: Final = "HNZCM."
+_FIELD_KEYS: Final = PositionKeys("f")
+_COMPONENT_KEYS: Final = PositionKeys("c")
 _FIELD: Final = re.compile(r"f([1-9][0-9]{0,3})")
 _COMPONENT: Final = re.compile(r"c([1-9][0-9]{0,3})(?:_([2-9]|[1-9][0-9]{1,3}))?")
 
@@ -62,6 +65,9 @@ class Delimiters:
         structural = {self.field, self.component, self.repetition, self.subcomponent, *"\r\v\x1c"}
         self._tolerated = frozenset(names) - structural
         self.special = re.compile(f"[{re.escape(''.join(sorted(self._tolerated)))}]")
+        involved = sorted({*self._tolerated, self.repetition, self.subcomponent, _NULL[0]})
+        self.involved = re.compile(f"[{re.escape(''.join(involved))}]")
+        """Finds a character without which a field has only components with literal values."""
         self._token = re.compile(f"{self._sequence.pattern}|{self.special.pattern}")
 
     def unescape(self, text: str, codec: str) -> tuple[str, dict[str, str]]:
@@ -158,21 +164,36 @@ def parse_segment(text: str, delimiters: Delimiters, codec: str) -> Segment:
     """Return the fields of a segment. `codec` decodes hexadecimal escape sequences."""
     tag, *fields = text.split(delimiters.field)
     segment: Segment = {}
-    first, is_plain = 1, not delimiters.special.search(text)
+    first, start = 1, 0
     if tag in HEADER_TAGS and fields:
+        first, start = 3, len(tag) + 1 + len(fields[0])
         segment = {"f1": [{"c1": delimiters.field}], "f2": [{"c1": fields.pop(0)}]}
-        first = 3
+    component, find_involved = delimiters.component, delimiters.involved.search
+    may_be_involved = find_involved(text, start) is not None
     for number, field in enumerate(fields, first):
-        if field:
-            repetitions = [
-                _parse_repetition(repetition, delimiters, codec, is_plain=is_plain)
-                for repetition in field.split(delimiters.repetition)
-            ]
-            while repetitions and not repetitions[-1]:
-                repetitions.pop()
-            if repetitions:
-                segment[f"f{number}"] = repetitions
+        if not field:
+            continue
+        if may_be_involved and find_involved(field):
+            if repetitions := _parse_field(field, delimiters, codec):
+                segment[_FIELD_KEYS[number]] = repetitions
+        elif component not in field:
+            segment[_FIELD_KEYS[number]] = [{"c1": field}]
+        elif values := {
+            _COMPONENT_KEYS[at]: one for at, one in enumerate(field.split(component), 1) if one
+        }:
+            segment[_FIELD_KEYS[number]] = [values]
     return segment
+
+
+def _parse_field(text: str, delimiters: Delimiters, codec: str) -> list[dict[str, Any]]:
+    is_plain = not delimiters.special.search(text)
+    repetitions = [
+        _parse_repetition(repetition, delimiters, codec, is_plain=is_plain)
+        for repetition in text.split(delimiters.repetition)
+    ]
+    while repetitions and not repetitions[-1]:
+        repetitions.pop()
+    return repetitions
 
 
 def _parse_repetition(
@@ -183,7 +204,7 @@ def _parse_repetition(
         if not component:
             continue
         for part, value in enumerate(component.split(delimiters.subcomponent), 1):
-            key = f"c{number}" if part == 1 else f"c{number}_{part}"
+            key = _COMPONENT_KEYS[number] if part == 1 else f"c{number}_{part}"
             if not is_plain and delimiters.special.search(value):
                 values[key], spellings = delimiters.unescape(value, codec)
                 if spellings:
@@ -259,6 +280,8 @@ def as_list(value: Any) -> list[Any]:
 
 def text_at(segment: Segment, field: int, component: int = 1) -> str:
     """Return a component of a field's first repetition, or "" if it is empty or null."""
-    value = next(iter(as_list(segment.get(f"f{field}"))), None)
+    if (repetitions := segment.get(_FIELD_KEYS[field])) is None:
+        return ""
+    value = next(iter(as_list(repetitions)), None)
     value = (value if isinstance(value, dict) else {"c1": value}).get(f"c{component}")
     return "" if value is None else str(value)
