@@ -26,8 +26,9 @@ def remember(recent: str, new: Sequence[str]) -> str:
 
 def positions(recent: str, page: Sequence[str]) -> list[int]:
     """Return the indexes of a page's digests that are among the packed ones."""
-    known = set(_split(recent))
-    return [at for at, one in enumerate(page) if one in known]
+    own = _as_numbers("".join(page))
+    known = set(own).intersection(_as_numbers(recent))
+    return [at for at, one in enumerate(own) if one in known]
 
 
 def have_identifier(items: Sequence[Any]) -> bool:
@@ -35,6 +36,11 @@ def have_identifier(items: Sequence[Any]) -> bool:
     if not all(isinstance(one, dict) for one in items):
         return False
     return any(len({_encoded(one.get(name)) for one in items}) == len(items) for name in items[0])
+
+
+def _as_numbers(packed: str) -> memoryview:
+    """Read the eight characters of each digest as one number, which spares a string for each."""
+    return memoryview(packed.encode()).cast("Q")
 
 
 def _split(packed: str) -> list[str]:
