@@ -115,6 +115,8 @@ class SqlExecute(WriteOperation, standard=True):
         self._is_call = returned_rows.is_call(text)
         self.writes = replace(UNDECLARED, sets_values=keyword_checks.sets_values(text))
         self.effect = Effect.IDEMPOTENT if self._exactly_once else Effect.ONCE
+        # Any other statement may set something that lasts until the end of its transaction.
+        self.shares_intents = not (self.leaves_session_state or self.returned_columns)
 
     def named_tables(self) -> frozenset[str]:
         """Return the tables that the statement writes, or none if unknown."""

@@ -181,6 +181,8 @@ class WriteOperation(CoreCapabilities, ABC):
             connection, counts = write.writer.connection, write.writer.counts
             if not alone and not await self._can_roll_back(write):
                 raise refuse_batches("the table may have no transactions")
+            if call.checks_each_row:
+                await write.writer.check_constraints_at_once()
             claims, new, results = None, given, None
             if self._exactly_once:
                 claim = effect_ledger.claim if alone else effect_ledger.claim_rows

@@ -87,6 +87,8 @@ def encode(
         if frame.request is not None and frame.request.types:
             tree["types"] = nest(frame.request.types)
         tree |= _tags_of(frame.request)
+        if frame.batching is not None and frame.batching.span > 1:
+            tree["span"] = frame.batching.span
         if frame.batching is not None and frame.batching.refused:
             tree["refused"] = [[at, one.to_dict()] for at, one in frame.batching.refused.items()]
         if frame.is_known_not_done and frame.known_after_restore_ms:
@@ -143,7 +145,7 @@ def restore(
     if "batching" in tree:
         has_intent = "request" in tree and is_batch(sequence.documents[frame.next])
         refused = {at: failures.from_dict(one) for at, one in tree.get("refused", ())}
-        frame.batching = Batching(span=int(has_intent), refused=refused)
+        frame.batching = Batching(span=tree.get("span", int(has_intent)), refused=refused)
     if "request" in tree:
         frame.key = EffectKey(tree["key"])
         frame.request = _with_types(request(tree["request"]), tree)

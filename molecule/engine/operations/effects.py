@@ -5,7 +5,7 @@ When a request may be sent depends on its effect:
 * `pure`: after the results of earlier effects are committed.
 * `idempotent`: after every external result it may depend on is committed, so that a repeat sends
   the same bytes. Up to `effects_per_checkpoint_max` requests are sent between two checkpoints.
-* `once`: after its own intent is committed, together with all of the above. In a long list, one
+* `once`: after its own intent is committed, together with all of the above. In a list, one
   commit may hold several intents; see `batching/intent_groups.py`.
 
 Invariant: a `once` request is sent again only if it is known not to have happened.
@@ -248,6 +248,15 @@ def send(run: Run, frame: Effects) -> None:
         waits.hold(run, frame, until_ms=frame.due_ms, reason=frame.held_by)
         return
     frame.due_ms = 0
+    if (
+        run.source_rows
+        and batch_writes.has_shared_intent(frame)
+        and source_checks.is_late(run, frame)
+    ):
+        # Each row must be compared with its source before it is sent.
+        frame.batching, frame.stage, frame.key, frame.request = None, Stage.IDLE, NO_KEY, None
+        run.resumable.append(frame)
+        return
     if run.source_rows and (obstacle := source_checks.holds_back_request(run, frame)):
         intent_groups.end(run, has_failed=True)
         if isinstance(obstacle, Failure):
@@ -596,7 +605,10 @@ def _on_batch_failed(run: Run, frame: Effects, state: Batching, failure: Failure
             state.refused = refused
             send(run, frame)
             return
+    is_short = batch_writes.has_shared_intent(frame) and not frame.sequence.documents.has_batches
     batch_writes.on_failed(frame, state, failure)
+    if is_short and state.is_refused:
+        frame.batching = None  # A document in doubt then does not hold back the others.
     frame.stage, frame.key, frame.request = Stage.IDLE, NO_KEY, None
     proceed(run, frame)
 
@@ -940,8 +952,9 @@ def _dead_letter_abandoned(run: Run, frame: Effects) -> None:
     run.held.keeps_letters |= bool(run.process.definition.progress.baselines)
     message = "abandoned while the effect was in doubt"
     failure = Failure(ErrorClass.TRANSIENT_UNKNOWN, "given_up", message, frame.node.path)
-    repeated_changes.on_sent(run, frame, [_current(frame)], is_certain=False)
-    for document in run.lists.documents([_current(frame)]):
+    items = list(batch_writes.current(frame)) or [_current(frame)]
+    repeated_changes.on_sent(run, frame, items, is_certain=False)
+    for document in run.lists.documents(items):
         failure_accounting.on_error(run, frame.sequence, document, Kind.REJECTED, failure.code)
         letter = dead_letter_parents.attach(run, frame.sequence, document)
         named = record_names.named(run, frame.node, document, failure)
@@ -1061,6 +1074,7 @@ def _fail_document(
         node = replace(node, on_error=OnError.FAIL_DOCUMENT)
     outputs = step_outcomes.apply_on_error(run, frame.sequence, node, document, failure)
     if outputs is None:
+        intent_groups.withdraw_unsent(run, frame)
         timeline.record(run, frame)
         frame.stage = Stage.IDLE
         return False

@@ -238,6 +238,11 @@ def _withdraw_request(frame: Effects) -> None:
     frame.delays, frame.is_known_not_done = 0, False
 
 
+def is_late(run: Run, frame: Effects) -> bool:
+    """Return whether the current request needs a confirmation of any of its reads."""
+    return any(_is_late(run, frame, *one) for one in _reads(run))
+
+
 def _is_late(run: Run, frame: Effects, check: RowCheck, source: SourceRows) -> bool:
     """Return whether the request needs a confirmation of its rows."""
     if frame.node.path in check.after_outages:

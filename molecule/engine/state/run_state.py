@@ -123,6 +123,8 @@ class ExecutionFacts:
     """Whether a request may write several documents. A mocked target responds to each one."""
     batches_loops: bool = field(default=False, kw_only=True)
     """Whether independent iterations of a `foreach` may run together."""
+    shares_intents: bool = field(default=False, kw_only=True)
+    """Whether every node can restore an intent that covers several ordinary documents."""
     waits_for_targets: bool = field(default=False, kw_only=True)
     """Whether `options.outage_wait` applies, because no caller waits for this attempt."""
     keeps_failures: bool = False

@@ -3,6 +3,7 @@
 import hashlib
 import time
 from collections.abc import Callable
+from typing import Final
 
 from molecule.component.contract import Lineage
 from molecule.definition.resources.build_results import RunnableProcess
@@ -17,6 +18,9 @@ from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.node_client import assignment_client
 from molecule.worker.node_client.assignment_client import AssignmentClient
 from molecule.worker.steps.record_reader import RecordReader
+
+_SHARED_INTENTS_RULES: Final = 13
+"""An older node would take the intent of several documents for that of the first one."""
 
 
 def execution_facts(
@@ -52,6 +56,7 @@ def execution_facts(
         waits_for_targets=order.waits_for_targets,
         batches=batches,
         batches_loops=batches and order.rules >= positions.LOOP_BATCH_RULES,
+        shares_intents=order.rules >= _SHARED_INTENTS_RULES,
         batches_dead_letters=is_stored,
         has_key_sets=batches,
         input_ms=(order.input_ms or order.submitted_at_ms) if is_stored else 0,

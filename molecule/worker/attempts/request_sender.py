@@ -368,6 +368,7 @@ class RequestSender:
                 read_shared_group=self._internal_clients.read_shared_group,
                 rejects_records=item.step.on_error not in (OnError.FAIL, OnError.CONTINUE),
                 is_once=item.step.effect is Effect.ONCE,
+                checks_each_row=_has_shared_intent(item),
                 is_pure=item.step.effect is Effect.PURE,
                 is_known_not_done=item.is_known_not_done,
                 takes_long_lists=item.earlier is not None,
@@ -494,6 +495,11 @@ def _transfer_timeouts(
     is_stored = type(body) is dict and type(body.get("content")) is Stored
     is_long = is_stored or item.step.joins_rows or item.step.capabilities.transfers
     return _rolling_timeouts(item, opened, permit, intent) if is_long else None
+
+
+def _has_shared_intent(item: PerformRequest) -> bool:
+    documents = item.write.documents if item.write else ()
+    return item.step.effect is Effect.ONCE and len(documents) > 1
 
 
 def _single_key(item: PerformRequest) -> RowKeys | None:

@@ -113,6 +113,9 @@ class TableWriter:
         """Return whether a rollback is certain to undo writes to the table, or a statement."""
         return True
 
+    async def check_constraints_at_once(self) -> None:
+        """Check deferred constraints after each later statement, if the database has any."""
+
     async def write(self, rows: TableRows, match: Sequence[str]) -> None:
         """Upsert converted rows in order, or insert them if `match` is empty."""
         listed = rows.mappings()

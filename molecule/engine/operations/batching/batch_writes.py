@@ -19,8 +19,9 @@ from molecule.component.batches.contract import (
 from molecule.component.contract import Request
 from molecule.data.lists.document_lists import DocumentList
 from molecule.data.lists.list_builder import BATCH_ROWS
+from molecule.definition.analysis import discarded_results
 from molecule.definition.process.model import OutputMode, StepNode, WhenEmpty
-from molecule.engine.flow import step_contexts, write_results
+from molecule.engine.flow import selection, step_contexts, write_results
 from molecule.engine.flow.failures import error_catching
 from molecule.engine.protocol.events import RequestPerformed
 from molecule.engine.protocol.failures import Failure
@@ -96,8 +97,36 @@ def batching_for(run: Run, sequence: Sequence, node: StepNode) -> Batching | Non
         return None
     if run.facts.begins_at and any(write_results.kept(node, one) for one in documents.items):
         return None
-    # An intent names one document, so only the documents of a `Batch` can share it.
-    return Batching() if node.effect is not Effect.ONCE or has_batches else None
+    is_shared = node.effect is not Effect.ONCE or has_batches or _shares_intents(run, node)
+    return Batching() if is_shared else None
+
+
+def _shares_intents(run: Run, node: StepNode) -> bool:
+    """Return whether ordinary documents may share the intent of a `once` request."""
+    plan = run.process.definition.progress
+    # The cluster stores the outcome of each record that a `dedup` or a `diff` has passed on.
+    has_record_keys = node.path in plan.inherited or node.path in plan.receivers
+    return run.facts.shares_intents and node.capabilities.shares_intents and not has_record_keys
+
+
+def _may_lead(run: Run, frame: Effects, document: Document) -> bool:
+    """Return whether a `once` request of several ordinary documents may start with this one."""
+    node = frame.node
+    if not _shares_intents(run, node):
+        return False
+    # An operator looks for the first document in the target, so it must be written.
+    if selection.should_run(run, frame.sequence, node, document) is not True:
+        return False
+    # A later step may expect a field of the result, which only a single write can report.
+    readers = discarded_results.readers_of(run.process.definition, node)
+    wanted = readers.keys() - {discarded_results.WHOLE} if node.output.is_default else set()
+    return wanted <= (document.fields or {}).keys()
+
+
+def has_shared_intent(frame: Effects) -> bool:
+    """Return whether the current request is a `once` write of several ordinary documents."""
+    has_span = frame.batching is not None and frame.batching.span > 1
+    return has_span and frame.node.effect is Effect.ONCE
 
 
 def next_request(run: Run, frame: Effects, state: Batching) -> Request | None:
@@ -118,14 +147,17 @@ def next_request(run: Run, frame: Effects, state: Batching) -> Request | None:
         if first.value.count > limit:
             windows.replace_current(frame, first.value.divide(first, limit))
         count, span = min(first.value.count, limit), 1
-    elif frame.node.effect is Effect.ONCE:
+    elif frame.node.effect is Effect.ONCE and not _may_lead(run, frame, first):
         count = span = 1
     else:
         count = span = _count_plain(frame, min(limit, _PLAIN_ROWS_MAX))
     if count == 1:
         return None
     state.span = span
-    return Request(f"{frame.node.type}: {count} documents in one transaction", {"documents": count})
+    body: dict[str, object] = {"documents": count}
+    if has_shared_intent(frame):
+        body["first"] = first.summarized().value
+    return Request(f"{frame.node.type}: {count} documents in one transaction", body)
 
 
 def needs(run: Run, state: Batching) -> int:

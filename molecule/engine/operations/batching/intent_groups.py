@@ -2,8 +2,7 @@
 
 The requests are still sent one at a time and in order, each with its own intent and effect key. A
 crash leaves the whole group in doubt, so a step uses groups only if its `verify` can resolve them
-or the user asks for them. Even then they are used only far into a long list, and hold only the
-requests of a fraction of a second.
+or the user asks for them. Even then a group holds only the requests of a fraction of a second.
 
 Invariant: a group ends at the next commit or at its first failure, and its unused intents are then
 reported as not sent. The requests that happened are therefore the first ones of the group.
@@ -86,6 +85,17 @@ def end(run: Run, *, has_failed: bool = False) -> None:
     frame.group_size = max(min(grown, fitting), 1)
 
 
+def withdraw_unsent(run: Run, frame: Effects) -> None:
+    """Resolve the rest of a lost owner's group, which a failed step will not reach to verify it.
+
+    If the current request had not happened, the requests after it were never sent.
+    """
+    if frame.is_known_not_done:
+        for key in frame.intended:
+            run.confirm(key, "verified_not_done")
+        frame.intended.clear()
+
+
 def _size_max(node: StepNode, limit: int | None) -> int:
     """Return the smaller of the step's and the operator's setting, or else the safe default."""
     chosen = [size for size in (node.intents_per_commit, limit) if size is not None]
@@ -95,8 +105,6 @@ def _size_max(node: StepNode, limit: int | None) -> int:
 
 
 def _may_group(run: Run, frame: Effects) -> bool:
-    if frame.removed + frame.sequence.documents.count <= run.limits.batch_size.short_list_max:
-        return False
     node, facts = frame.node, run.facts
     is_supported = facts.batches and facts.batches_writes
     is_recovering = facts.assume or frame.intended or frame.is_guarded

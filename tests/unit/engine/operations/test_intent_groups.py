@@ -1,4 +1,4 @@
-"""Consecutive `once` requests of a long list may share commits, and are still sent once each."""
+"""Consecutive `once` requests may share commits, and are still sent once each."""
 
 from dataclasses import replace
 
@@ -116,17 +116,16 @@ def test_verify_resolves_a_group_after_a_hand_back():
         assert run.arrived == list(range(COUNT))
 
 
-def test_a_failed_step_leaves_the_unverified_rest_of_a_group_in_doubt():
+def test_a_failed_step_leaves_no_unsent_request_of_a_group_in_doubt():
     strict = f"{{id: tell, type: target.tell, on_error: fail, {VERIFY}}}"
     run = Sending(strict, limits=Limits(), crash=after_request(9), failing={10: ErrorClass.DATA})
-    assert run.run().state == "IN_DOUBT"
-    assert list(map(number, run.kept.intents)) == list(range(11, 15))
-    assert run.run_with_operator().state == "FAILED"
+    assert run.run().state == "FAILED"
+    assert not run.kept.intents
     assert run.arrived == list(range(10))
 
 
-@pytest.mark.parametrize(("count", "largest"), [(1_000, 1), (1_001, 32)])
-def test_only_a_long_list_shares_commits(count, largest):
+@pytest.mark.parametrize(("count", "largest"), [(7, 4), (1_000, 32), (1_001, 32)])
+def test_a_list_of_any_length_shares_commits(count, largest):
     run = Sending(count=count, batch_rows=Limits().batch_rows)
     assert run.run().state == "COMPLETED"
     assert run.arrived == list(range(count))

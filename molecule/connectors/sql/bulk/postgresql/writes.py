@@ -225,7 +225,7 @@ class PostgresqlWriter(TableWriter):
         """Write the rows of several steps in turns, with one server-side loop."""
         driver, step_loops = await self.driver(), []
         if not may_defer:
-            driver.pipeline.defer(Query("SET CONSTRAINTS ALL IMMEDIATE"))
+            await self.check_constraints_at_once()
         for step in steps:
             if (loop := await cast("PostgresqlWriter", step.writer).loop_of(step)) is None:
                 return await super().interleave(steps, turns, may_defer=may_defer)
@@ -311,6 +311,10 @@ class PostgresqlWriter(TableWriter):
             version=self.version_column,
             **parts,
         )
+
+    async def check_constraints_at_once(self) -> None:
+        """Check deferred constraints after each later statement."""
+        pipeline_of(self.connection).defer(Query("SET CONSTRAINTS ALL IMMEDIATE"))
 
     async def _execute_many(self, statement: Statement, rows: Rows) -> None:
         """Run a statement for each row of parameters, without waiting for each result."""
@@ -456,7 +460,7 @@ class PostgresqlWriter(TableWriter):
     async def _try_each(self, query: str, parameters: Sequence[Any], body: str) -> Refusals:
         driver = await self.driver()
         # A row that is written alone must satisfy deferred constraints too.
-        driver.pipeline.defer(Query("SET CONSTRAINTS ALL IMMEDIATE"))
+        await self.check_constraints_at_once()
         uncounted, errors = await loops.try_each(driver, query, parameters, body)
         self.counts.uncounted += uncounted
         return {
