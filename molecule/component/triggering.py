@@ -32,6 +32,8 @@ PER_MESSAGE = Field.choice(
 """The field `per` of a message trigger."""
 DefaultOrder = Literal["none", "key", "source"]
 """Which events run one at a time by default: none, those of one key, or also a keyless source's."""
+MessageSharing = Literal["none", "unordered", "all"]
+"""Which messages may form short runs: none, those without a concurrency key, or all."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,6 +55,8 @@ class Stamp:
     """True if the steps may reorder a list, so that a batch must not repeat a concurrency key."""
     dedup_window_ms: int = field(default=3_600_000, compare=False)
     """The time for which the process recognizes a repeated message."""
+    sharing: MessageSharing = field(default="none", compare=False)
+    """Which consecutive messages `Intake` may give one execution although it does not batch."""
 
 
 class Stamper(Protocol):

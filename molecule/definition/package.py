@@ -254,6 +254,7 @@ def open_package(
             definition.trigger.component,
             default_order=default_order(definition),
             may_reorder=definition.batching.may_reorder,
+            sharing=definition.batching.sharing,
             key_kept_ms=resent_requests.key_kept_ms(definition, limits),
             reruns_at_once=resent_requests.reruns_at_once(definition),
             ignores_body=resent_requests.ignores_body(definition),

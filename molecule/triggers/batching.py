@@ -1,6 +1,7 @@
-"""Combine the submissions of consecutive messages into one, for `per: batch`."""
+"""Combine the submissions of consecutive messages into one."""
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from itertools import batched, groupby
 from typing import Final
 
 from molecule.component.triggering import Stamp, TriggerSubmission
@@ -10,6 +11,12 @@ from molecule.model.naming.queue_names import BATCH_KEY
 
 MESSAGES_MAX: Final = 1_000
 BYTES_MAX: Final = 4 * 1024 * 1024
+_ORDERED_RUN_MAX: Final = 100
+_UNORDERED_RUN_MAX: Final = 50
+_UNORDERED_RUNS_MIN: Final = 20
+"""Unordered messages must still fill the default pool of an HTTP connection."""
+_MEAN_RUN_MIN: Final = 4
+"""Each run has a commit of its own, whereas single messages share one."""
 
 
 class BatchBoundary:
@@ -31,6 +38,28 @@ class BatchBoundary:
         return is_first or (self._documents <= MESSAGES_MAX and self._bytes <= BYTES_MAX)
 
 
+def runs(stamps: Sequence[Stamp], sizes_bytes: Sequence[int]) -> list[tuple[int, ...]]:
+    """Return the indexes of the messages that share each execution, or nothing if none do.
+
+    A run sends its requests one at a time. Its messages therefore either have one concurrency key,
+    or are few enough that other runs keep the target as busy as single messages would.
+    """
+    if not stamps or stamps[0].sharing == "none":
+        return []
+    found = list(_runs(stamps, sizes_bytes))
+    return found if len(found) * _MEAN_RUN_MIN <= len(stamps) else []
+
+
+def _runs(stamps: Sequence[Stamp], sizes_bytes: Sequence[int]) -> Iterator[tuple[int, ...]]:
+    for key, group in groupby(range(len(stamps)), lambda at: stamps[at].concurrency_key):
+        indexes = list(group)
+        length = min(len(indexes) // _UNORDERED_RUNS_MIN, _UNORDERED_RUN_MAX)
+        if key:
+            length = _ORDERED_RUN_MAX if stamps[0].sharing == "all" else 1
+        fitting = BYTES_MAX // max(1, *(sizes_bytes[at] for at in indexes))
+        yield from batched(indexes, max(min(length, fitting), 1), strict=False)
+
+
 def combine(parts: Sequence[TriggerSubmission], key: str) -> TriggerSubmission:
     """Return one submission with the documents of all parts, in order."""
     first = parts[0]
@@ -38,7 +67,9 @@ def combine(parts: Sequence[TriggerSubmission], key: str) -> TriggerSubmission:
         Document(DocumentId(str(number)), one.value, one.media_type, one.properties, one.types)
         for number, one in enumerate(one for part in parts for one in part.documents)
     )
-    is_ordered = any(part.stamp.concurrency_key for part in parts)
+    order = BATCH_KEY if any(part.stamp.concurrency_key for part in parts) else ""
+    if first.stamp.sharing != "none":
+        order = first.stamp.concurrency_key  # A run waits for the single messages of its key.
     # The record journal has the business keys of each message.
     track = {
         name: value
@@ -48,7 +79,7 @@ def combine(parts: Sequence[TriggerSubmission], key: str) -> TriggerSubmission:
     return TriggerSubmission(
         documents,
         key,
-        Stamp(BATCH_KEY if is_ordered else "", track),
+        Stamp(order, track),
         content=key,
         queue=first.queue,
         item=first.item,

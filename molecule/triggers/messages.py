@@ -261,10 +261,37 @@ class Intake:
                 dead_letters += self._dead_letters(message, prepared)
             else:
                 pending.append(_PendingSubmission(message, prepared))
+        if isinstance(context, KnowsSubmissions) and _runs(pending):
+            pending = await self._take_runs(context, context, pending)
+            self._grow_fetch(entries)
         refused = await submit_each(context, [entry.submission for entry in pending])
         for index, reason in refused.items():
             dead_letters += self._dead_letters(pending[index].message, reason)
         await write_dead_letters(context, dead_letters, may_be_redelivered=True)
+
+    async def _take_runs(
+        self,
+        context: TriggerContext,
+        earlier: KnowsSubmissions,
+        pending: Sequence[_PendingSubmission],
+    ) -> list[_PendingSubmission]:
+        """Commit the messages in runs, or return those that should have their own executions."""
+        receipts, self._receipts = await self._load_receipts(context), None
+        # An earlier delivery of a message may have started an execution of its own.
+        known = await earlier.submitted_keys([one.submission.idempotency_key for one in pending])
+        new: dict[str, _PendingSubmission] = {}
+        for one in pending:
+            key = one.submission.idempotency_key
+            if key in known or new.setdefault(key, one) is not one:
+                context.report_duplicate(f"the message {one.message.id}")
+        pending = list(new.values())
+        runs = _runs(pending)
+        for run in runs:
+            entries = [(pending[at].message, pending[at].submission) for at in run]
+            await self._commit_batch(receipts, entries)
+        await receipts.prune(has_broker_ids=False)
+        self._receipts = receipts
+        return [] if runs else pending
 
     async def _take_batches(self, context: TriggerContext, entries: Sequence[_Entry]) -> None:
         # After an exception, the last commit's outcome is unknown and the receipts are read again.
@@ -282,6 +309,9 @@ class Intake:
         has_places = bool(entries) and all(message.has_place for message, _ in entries)
         await receipts.prune(has_broker_ids=has_places and self._dedup is None)
         self._receipts = receipts
+        self._grow_fetch(entries)
+
+    def _grow_fetch(self, entries: Sequence[_Entry]) -> None:
         if size_bytes := sum(len(message.content) for message, _ in entries):
             fitting = batching.BYTES_MAX * len(entries) // size_bytes
             self._fetch_size = min(fitting, batching.MESSAGES_MAX)
@@ -493,6 +523,7 @@ def with_ordering_key(stamp: Stamp, key: str) -> Stamp:
         stamp.default_order,
         stamp.may_reorder,
         stamp.dedup_window_ms,
+        stamp.sharing,
     )
 
 
@@ -557,6 +588,11 @@ class _PendingSubmission:
     submission: TriggerSubmission
 
 
+def _runs(pending: Sequence[_PendingSubmission]) -> list[tuple[int, ...]]:
+    stamps = [one.submission.stamp for one in pending]
+    return batching.runs(stamps, [len(one.message.content) for one in pending])
+
+
 def _stamp_of(prepared: TriggerSubmission | str) -> Stamp:
     return Stamp() if isinstance(prepared, str) else prepared.stamp
 
@@ -564,7 +600,8 @@ def _stamp_of(prepared: TriggerSubmission | str) -> Stamp:
 def _receipt(message: Message, prepared: TriggerSubmission | str) -> Receipt:
     stamp = _stamp_of(prepared)
     digest = ""
-    if stamp.idempotency_key or not message.sequence:
+    # A message of a run stays known after a rewind, as it would with an execution of its own.
+    if stamp.idempotency_key or not message.sequence or stamp.sharing != "none":
         digest = digest_of(_identity(message, stamp))
     return Receipt(
         message.sequence, message.position, message.came_at_ms, digest, stamp.dedup_window_ms

@@ -11,11 +11,16 @@ from molecule.definition.syntax.value_reader import ValueReader
 from molecule.model.effect import Effect
 
 _BATCHED: Final = "waiting messages share an execution, and one that fails becomes a dead letter"
+_SHARED: Final = "in a backlog, a few messages share an execution, and each has its own request"
 
 
 def plan(definition: ProcessDefinition, *, is_automatic: bool) -> BatchingPlan:
     """Return the plan of a process whose trigger batches."""
     steps = definition.steps
+    if is_automatic and batch_obstacles.sends_requests(definition):
+        # Other messages pass one that is in doubt, so only those without an order may share it.
+        has_once = any(step.effect is Effect.ONCE for step in _all_steps(steps))
+        return BatchingPlan(sharing="unordered" if has_once else "all", explanation=_SHARED)
     obstacle = next(batch_obstacles.of_ordered_writes(steps), None)
     if is_automatic:
         # Even a single step's bulk statement may accept a row that the database would refuse alone.

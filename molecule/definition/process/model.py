@@ -21,6 +21,7 @@ from molecule.component.listener_protocols import ListenerApi, ListenerSettings
 from molecule.component.mappings.sent_lists import SentList
 from molecule.component.purposes import Purpose
 from molecule.component.spec import Spec
+from molecule.component.triggering import MessageSharing
 from molecule.component.writes import UNDECLARED, Writes
 from molecule.definition.process.field_checks import FieldChecks
 from molecule.expression.expression import Expression, Expressions
@@ -712,6 +713,8 @@ class BatchingPlan:
     """Whether all writes share transactions, in the order of their messages."""
     may_reorder: bool = False
     """Whether a batch must end before a repeated key, unless its writes are ordered."""
+    sharing: MessageSharing = "none"
+    """Which messages may share an execution although the trigger does not batch."""
     has_obstacle: bool = False
     """Whether `per: auto` has found that a batch may give another result."""
     explanation: str = ""

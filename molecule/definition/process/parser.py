@@ -125,14 +125,14 @@ def parse_process(
     """
     index = processes or ProcessIndex({}, limits)
 
-    def parse(*, auto_batches: bool) -> ParseResult:
+    def parse(*, auto_batches: bool, sends_requests: bool = False) -> ParseResult:
         findings = Findings(file, limit=limits.findings_max, is_stored=is_stored)
         definition = None
         root = load(content, findings, limits)
         if root is not None:
             reader = ValueReader(findings, registry.expressions, limits, tables, files)
             steps = StepParser(reader, registry, file, connections, index)
-            definition = _ProcessParser(root, reader, steps, auto_batches).read()
+            definition = _ProcessParser(root, reader, steps, auto_batches, sends_requests).read()
         if definition is not None and not findings.errors:
             with nullcontext() if auto_batches else findings.admission():
                 earlier = len(findings.warnings)
@@ -154,7 +154,7 @@ def parse_process(
     reason: object = next(batch_obstacles.of_batching(single, functions), None)
     if reason is None:
         # Batching changes the defaults of the steps, so they are read again.
-        batched = parse(auto_batches=True)
+        batched = parse(auto_batches=True, sends_requests=batch_obstacles.sends_requests(single))
         if batched.definition is None:
             reason = batched.findings[0].what
         elif not (reason := next(batch_obstacles.of_batching(batched.definition, functions), None)):
@@ -190,7 +190,9 @@ class _ProcessParser:
     reader: ValueReader
     steps: StepParser
     auto_batches: bool
-    """Whether to read `per: auto` as `per: batch`."""
+    """Whether to read the steps for a list of messages, although the trigger has `per: auto`."""
+    sends_requests: bool
+    """Whether the trigger then forms short runs of messages, instead of having `per: batch`."""
 
     def read(self) -> ProcessDefinition | None:
         if not self.reader.is_map(self.root, ""):
@@ -219,7 +221,8 @@ class _ProcessParser:
         self.steps.has_fast_failover = options.fast_failover
         self.steps.accepted_in_file = accepted_warnings.codes_of(self.root)
         is_batch = trigger is not None and trigger.batches_messages
-        steps = self.steps.steps(field_node, "steps", StepScope(message_batch=is_batch))
+        scope = StepScope(message_batch=is_batch, keeps_retries=self.sends_requests)
+        steps = self.steps.steps(field_node, "steps", scope)
         # An error must end the optional attempt to batch, also in a stored version.
         with nullcontext() if self.auto_batches else self.reader.findings.admission():
             self._admit(options, trigger, steps)
@@ -374,7 +377,7 @@ class _ProcessParser:
         if (dedup := node.items.get("dedup")) and dedup.text == keywords.NO_DEDUP:
             node = replace(node, items={k: v for k, v in node.items.items() if v is not dedup})
         has_messages = spec.fields.get("per") is PER_MESSAGE
-        if self.auto_batches:
+        if self.auto_batches and not self.sends_requests:
             position = (node.line, node.column)
             per = YamlNode("scalar", *position, "batch", "batch")
             node = replace(
@@ -413,7 +416,7 @@ class _ProcessParser:
             listening=listening,
             hearing=subscription,
             has_messages=has_messages,
-            batches_messages=has_messages and config.text("per") == "batch",
+            batches_messages=has_messages and (self.auto_batches or config.text("per") == "batch"),
         )
 
 

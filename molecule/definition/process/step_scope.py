@@ -28,6 +28,8 @@ class StepScope:
     guard: GatePolicy = NO_GATE
     message_batch: bool = False
     """True if the documents are independent messages, which must fail separately."""
+    keeps_retries: bool = False
+    """True if each of those messages has its own request, and the retries of a single message."""
     catching: bool = False
     """True inside a block with `catch`."""
     ignores_errors: bool = False
@@ -64,7 +66,8 @@ class StepScope:
     def waits_out_outages(self, component: object) -> bool:
         """Return whether a step's default retries last until its target is available again."""
         is_wanted = capabilities_of(component).waits_out_outages
-        return self.message_batch or (is_wanted and not self.catching)
+        is_shared = self.message_batch and not self.keeps_retries
+        return is_shared or (is_wanted and not self.catching)
 
     def for_called_process(self) -> StepScope:
         """Return the scope for a called process, which is outside the caller's loops and paths."""

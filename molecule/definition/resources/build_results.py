@@ -11,7 +11,7 @@ from molecule.component.contract import Connector, Table
 from molecule.component.listener_protocols import AdmittingTrigger, ListenerSettings
 from molecule.component.registry import Component
 from molecule.component.spec import ConnectorSpec, FieldKind
-from molecule.component.triggering import TRIGGER_PROPERTY, DefaultOrder, Stamp
+from molecule.component.triggering import TRIGGER_PROPERTY, DefaultOrder, MessageSharing, Stamp
 from molecule.data.record_journal.journal import key_digest
 from molecule.definition.analysis.record_safety import (
     kept_turns,
@@ -322,6 +322,7 @@ class ProcessStamper:
     """The trigger's component instance."""
     default_order: DefaultOrder = "none"
     may_reorder: bool = False
+    sharing: MessageSharing = "none"
     key_kept_ms: int = 0
     reruns_at_once: bool = False
     ignores_body: bool = False
@@ -355,7 +356,15 @@ class ProcessStamper:
         for name, text in texts.items():
             _check_length(f"options.track.{name}", text, "track_value_length_max", limits)
         window_ms = self.options.dedup_window_ms or limits.dedup_window_ms
-        return Stamp(key, texts, idempotency_key, self.default_order, self.may_reorder, window_ms)
+        return Stamp(
+            key,
+            texts,
+            idempotency_key,
+            self.default_order,
+            self.may_reorder,
+            window_ms,
+            self.sharing,
+        )
 
     def readable_keys(self, record: Document, *, now_ms: int) -> bytes:
         """Return the digests of those business keys that an unacceptable record still has."""

@@ -1034,6 +1034,8 @@ def _start_request(run: Run, frame: Effects, document: Document, request: Reques
         record = record_keys.for_cluster_request(record, request)
         request, record = replace(request, body={**request.body, "record": record}), None
     frame.key, frame.record = key, record
+    if run.process.definition.batching.sharing != "none":
+        resends.prevent_older_repeat(run, frame, request)
     frame.request = frame.pages.next_request if frame.pages else request
     intent = run.open.get(key)
     if intent is not None:

@@ -74,7 +74,8 @@ def later_requests(run: Run, frame: Effects) -> tuple[LaterRequest, ...]:
         return ()
     if frame.outage is None or not (frame.waits_for_target and _holds_back_list(frame)):
         return ()
-    if run.held.repeats or run.process.definition.batching.orders_writes:
+    batching = run.process.definition.batching
+    if run.held.repeats or batching.orders_writes or batching.sharing == "all":
         return ()
     if is_in_loop_batch(frame.sequence):
         return ()

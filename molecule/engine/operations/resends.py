@@ -7,6 +7,7 @@ running. A `once` request is sent again only so often after `verify` has found n
 from dataclasses import replace
 from typing import Final
 
+from molecule.component.contract import Request
 from molecule.engine.operations import outages, request_deadlines
 from molecule.engine.protocol.failures import Failure, decode_response, is_refusal
 from molecule.engine.protocol.outage_waits import UnclearSends
@@ -17,6 +18,16 @@ from molecule.model.effect import PARTIAL_CODES, Effect, ErrorClass
 _CONFLICT: Final = 409
 _CONFLICTS_VERIFIED_MAX: Final = 3
 _NOTE: Final = " (an earlier try of this request may have succeeded)"
+
+
+def prevent_older_repeat(run: Run, frame: Effects, request: Request) -> None:
+    """Commit a message's write before a later message replaces it, so that it is not repeated."""
+    if not _is_idempotent_write(frame) or _is_deduplicated(frame):
+        return
+    results = run.progress.results
+    if (earlier := frame.results_before.get(request.target)) is not None:
+        frame.needs = max(frame.needs, min(earlier + 1, results))
+    frame.results_before[request.target] = results
 
 
 def with_conflict_as_unknown(run: Run, frame: Effects, failure: Failure) -> Failure:

@@ -313,6 +313,8 @@ class Effects:
     """The key of the current request's record; see `operations/record_keys.py`."""
     record_waits: int = field(default=0, kw_only=True)
     """How often another request has held that key."""
+    results_before: dict[str, int] = field(default_factory=dict, kw_only=True)
+    """The count of results when a run of messages last wrote to each `Request.target`."""
     group_size: int = 1
     """The number of intents that the next commit may hold."""
 

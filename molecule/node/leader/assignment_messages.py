@@ -332,6 +332,7 @@ def trigger_message(state: ClusterState, assigned: TriggerAssignment) -> w.RunTr
         on_since_ms=deployment.trigger_since_ms,
         first_position=trigger_starts.position(state, (assigned.environment, assigned.process)),
         activated_at_ms=trigger_activated_at_ms(state, deployment),
+        rules=state.rules_version,
         # A worker of the last release still reads these two fields.
         orders_writes=True,
         replicates_rows=True,

@@ -2073,6 +2073,7 @@ class RunTrigger(_message.Message):
     REPLICATES_ROWS_FIELD_NUMBER: _builtins.int
     ORDERS_WRITES_FIELD_NUMBER: _builtins.int
     FIRST_POSITION_FIELD_NUMBER: _builtins.int
+    RULES_FIELD_NUMBER: _builtins.int
     environment: _builtins.str
     process: _builtins.str
     version: _builtins.str
@@ -2089,6 +2090,8 @@ class RunTrigger(_message.Message):
     """Always true."""
     first_position: _builtins.str
     """now | beginning, as chosen for a replaced site; otherwise empty."""
+    rules: _builtins.int
+    """The cluster's rules version when the trigger was assigned."""
     def __init__(
         self,
         *,
@@ -2103,10 +2106,11 @@ class RunTrigger(_message.Message):
         replicates_rows: _builtins.bool = ...,
         orders_writes: _builtins.bool = ...,
         first_position: _builtins.str = ...,
+        rules: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["activated_at_ms", b"activated_at_ms", "credentials_version", b"credentials_version", "environment", b"environment", "environment_digest", b"environment_digest", "first_position", b"first_position", "on_since_ms", b"on_since_ms", "orders_writes", b"orders_writes", "process", b"process", "replicates_rows", b"replicates_rows", "token", b"token", "version", b"version"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["activated_at_ms", b"activated_at_ms", "credentials_version", b"credentials_version", "environment", b"environment", "environment_digest", b"environment_digest", "first_position", b"first_position", "on_since_ms", b"on_since_ms", "orders_writes", b"orders_writes", "process", b"process", "replicates_rows", b"replicates_rows", "rules", b"rules", "token", b"token", "version", b"version"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

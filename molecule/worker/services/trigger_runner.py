@@ -67,6 +67,8 @@ from molecule.worker.services.trigger_throttle import HoldPoint, TriggerThrottle
 _log = structlog.get_logger()
 
 _BAD_RECORD: Final = "bad_record"
+_SHARING_RULES: Final = 13
+"""An older node would let one bad message fail all messages of its run."""
 _PAUSE_S: Final = 0.5
 _WAITS_PER_WARNING: Final = 120
 _RESTART_S: Final = 5.0
@@ -188,6 +190,8 @@ class TriggerRunner(TriggerContext):
             if node.has_messages:
                 if opened.process.definition.batching.orders_writes:
                     stamper = replace(stamper, may_reorder=False)
+                if self._order.rules < _SHARING_RULES:
+                    stamper = replace(stamper, sharing="none")
                 self._repeats_keys = is_batched and not stamper.may_reorder
                 per = "batch" if is_batched else "message"
                 self._predecessor_query = queue_names.PREDECESSOR_QUERY_PREFIX + per

@@ -119,7 +119,8 @@ class Systems:
 
     async def respond(self, request: web.BaseRequest) -> web.Response:
         body = await request.json()
-        self.received[request.path[1:]].append((body["id"], body["customer"], body["cents"]))
+        name = request.path.split("/")[1]
+        self.received[name].append((body["id"], body["customer"], body["cents"]))
         return web.json_response({})
 
 

@@ -1,4 +1,4 @@
-"""The `once` writes of a short list share a transaction and an intent, and give the same results."""
+"""The `once` writes of a short list share a transaction and an intent, with the same results."""
 
 import random
 

@@ -46,20 +46,56 @@ class Obstacle(NamedTuple):
 def of_batching(definition: ProcessDefinition, functions: Iterable[Function]) -> Iterator[Obstacle]:
     """Yield the reasons why `per: auto` starts one execution per message."""
     steps, varying = list(step_roles.nested(definition.steps)), _varying_functions(functions)
+    is_http = sends_requests(definition)
     yield from _of_trigger(definition.trigger)
     yield from _of_options(definition.options)
     for step in steps:
-        yield from _of_step(step, _independence_problems(step))
+        yield from _of_step(step, _independence_problems(step, allows_once=is_http))
         yield from _of_step(step, _expression_problems(step, varying))
         if step.kind == "operation":
-            yield from _of_step(step, _write_problems(step))
+            yield from _of_step(step, _request_problems(step) if is_http else _write_problems(step))
         if step.spec.catch_path and definition.trigger.batches_messages:
             yield from _of_step(step, _catch_problems(step))
     writes = [step for step in steps if step.kind == "operation"]
     if not writes:
         yield Obstacle("the process", "writes nothing, so a batch would merge its results", _ACCEPT)
+    elif is_http:
+        yield from _of_requests(definition.options, writes)
     elif len(writes) > 1 or writes[0].capabilities.writes_in_order:
         yield from of_ordered_writes(definition.steps)
+
+
+def sends_requests(definition: ProcessDefinition) -> bool:
+    """Return whether a broker's process has only operations that send one HTTP request each."""
+    steps = [step for step in step_roles.nested(definition.steps) if step.kind == "operation"]
+    return (
+        bool(steps)
+        and not definition.trigger.capabilities.polls_cluster_queue
+        and all(step.is_over_http and not step.capabilities.writes_batches for step in steps)
+    )
+
+
+def _of_requests(options: Options, writes: Sequence[StepNode]) -> Iterator[Obstacle]:
+    """Yield the reasons why the requests of several messages cannot be sent step by step."""
+    overwrites = [step for step in writes if step.effect is Effect.IDEMPOTENT]
+    if len(overwrites) > 1:
+        problem = f"and step {overwrites[0].path} may write one record in the wrong order"
+        yield Obstacle(f"step {overwrites[1].path}", problem, _MOVE)
+    is_serial = options.concurrency_limit or options.overlap not in ("", "allow")
+    if is_serial or options.concurrency_by is not None:
+        for step in (one for one in writes if one.effect is Effect.ONCE):
+            problem = "has a `once` effect, whose doubt must hold up the later messages of its key"
+            yield Obstacle(f"step {step.path}", problem, "remove the order if it does not matter")
+
+
+def _request_problems(step: StepNode) -> _Problems:
+    declared = step.capabilities
+    if step.output.mode is OutputMode.REPLACE:
+        yield "may output several documents for a message", "set `output: keep`, or use `into`"
+    if declared.writes_jointly or declared.reports_items or step.spec.per == "list":
+        yield "does not send exactly one request for each message", _ACCEPT
+    if step.polls_outcome:
+        yield "may take long, which would hold up the other messages", _MOVE
 
 
 def of_ordered_writes(top: Sequence[StepNode]) -> Iterator[Obstacle]:
@@ -112,7 +148,7 @@ def _of_options(options: Options) -> Iterator[Obstacle]:
         yield Obstacle(f"`options.{name}`", "would apply to a whole batch", "remove it")
 
 
-def _independence_problems(step: StepNode) -> _Problems:
+def _independence_problems(step: StepNode, *, allows_once: bool = False) -> _Problems:
     """Yield the ways in which a step lets one message affect another."""
     if step.spec.changes_state or any(state_usage.reads(step)):
         yield "uses a variable or a cache, which a batch would share", "use a property (`set`)"
@@ -133,7 +169,7 @@ def _independence_problems(step: StepNode) -> _Problems:
             "reads before the earlier messages of a batch are written",
             "set `per: batch` if it reads nothing that this process writes",
         )
-    elif step.effect is Effect.ONCE:
+    elif step.effect is Effect.ONCE and not allows_once:
         has_ledger = "exactly_once" in step.spec.fields
         yield (
             "has a `once` effect, so one request in doubt would hold up the other messages",
@@ -197,7 +233,8 @@ def _ordering_problems(step: StepNode, first: StepNode) -> _Problems:
 
 
 def _expression_problems(step: StepNode, varying: Collection[str]) -> _Problems:
-    settings = (step.when, step.effect_key, step.source_version, step.config)
+    key = step.once_per.key if step.once_per else None
+    settings = (step.when, step.effect_key, key, step.source_version, step.config)
     for expression in state_usage.expressions_in(settings):
         program = expression.program
         used = [token.text for token in tokenize(expression.source) if token.text in varying]
