@@ -415,7 +415,7 @@ class Limits(Settings):
     again before the request is sent.
     """
     intents_per_commit_max: int | None = None
-    """Consecutive `once` requests of a long list whose intents may share a commit, if the target
+    """Consecutive `once` requests of a list whose intents may share a commit, if the target
     responds within about 25 ms. A crash leaves all of them in doubt. If this is unset, only steps
     with [`verify` or `intents_per_commit`](bulk-loads.md#one-request-per-row) share commits.
     """

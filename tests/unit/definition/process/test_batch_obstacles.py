@@ -124,3 +124,26 @@ def test_another_writer_must_declare_that_a_repeat_is_safe(is_declared, monkeypa
     definition = definition_of(files_of(step))
     assert definition.trigger.batches_messages == is_declared
     assert ("safely repeat" in definition.batching.explanation) != is_declared
+
+
+def request(method, name="x"):
+    return f"{{id: {name}, type: http.request, connection: api, method: {method}, path: /a}}"
+
+
+@pytest.mark.parametrize(
+    ("steps", "options", "sharing"),
+    [
+        (request("PUT"), "", "all"),
+        (request("PUT"), "concurrency: {by: id}", "all"),
+        (request("POST"), "", "unordered"),
+        (f"{request('POST')}, {request('PUT', 'y')}", "", "unordered"),
+        (request("POST"), "concurrency: {by: id}", "none"),
+        (f"{request('PUT')}, {request('DELETE', 'y')}", "", "none"),
+        (f"{request('GET')}, {request('POST', 'y')}", "", "none"),
+    ],
+)
+def test_http_requests_share_executions_if_that_keeps_their_order(steps, options, sharing):
+    definition = definition_of(files_of(steps, options=options))
+    assert definition.batching.sharing == sharing
+    assert definition.steps[-1].on_error == ("fail" if sharing == "none" else "dead_letter")
+    assert not definition.steps[-1].waits_out_outages
