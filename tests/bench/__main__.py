@@ -23,6 +23,7 @@ from tests.bench import (
     access_control,
     backlog,
     browser,
+    command_start,
     decimals,
     disk_usage,
     documents,
@@ -46,7 +47,7 @@ from tests.bench import (
     standby,
     typed_maps,
 )
-from tests.bench.applications import as2, change_capture, edi_interchanges
+from tests.bench.applications import as2, change_capture, edi_interchanges, everyday_jobs
 from tests.bench.applications import workload as applications
 from tests.bench.bench_cluster import BenchCluster, Disturbed
 from tests.bench.bulk import comparison as bulk
@@ -206,6 +207,8 @@ _SELF_CONTAINED: Final = {
     decimals.NAME: decimals.measure,
     typed_maps.NAME: typed_maps.measure,
     sync.NAME: sync.measure,
+    command_start.NAME: command_start.measure,
+    everyday_jobs.NAME: everyday_jobs.measure,
 }
 """The workloads that start whatever they need in a folder."""
 _ALL: Final = (*WORKLOADS, STANDALONE, growth.NAME, *_SELF_CONTAINED)
@@ -269,6 +272,8 @@ _DESCRIPTIONS: Final = {
     "distant-sites": "a relayed action, and the hub's pages with 200 distant sites",
     "site-table": "the site table and the fleet's plans with 200 sites, of which 20 are offline",
     "request-cost": f"CPU time per request or message, relative to {earlier_release.RELEASE}",
+    "command-start": "CPU time of lint, test and --help, relative to starting Python (no cluster)",
+    "everyday-jobs": "a sync's poll, a profile's list, HL7, X12 and JSON, relative to scripts",
 }
 _ALIASES: Final = {f"W{number}": name for number, name in enumerate(_DESCRIPTIONS, start=1)}
 """Invariant: a new workload goes last in `_DESCRIPTIONS`, so that these keep their meaning."""
