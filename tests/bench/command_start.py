@@ -25,7 +25,7 @@ for name in glob.glob("*/*.yaml"):
 """
 _STEPS: Final = [
     {"id": "find", "type": "http.request", "connection": "crm", "path": "/people/${id}"},
-    {"id": "row", "type": "map", "to": {"id": "body.id", "name": "$uppercase(body.name)"}},
+    {"id": "row", "type": "map", "to": {"id": "id", "name": "$uppercase(name)"}},
     {"id": "save", "type": "sql.upsert", "connection": "db", "table": "people", "match": ["id"]},
 ]
 _CASE: Final = {
