@@ -184,6 +184,8 @@ class CoreCapabilities(Capabilities):
     clears_store: Store | None = None
     reads_context: bool = False
     """The step reads variables such as `$error` without an expression."""
+    reads_together: bool = False
+    """One request gives each of `CallContext.upcoming` the result that it would get alone."""
     is_quick: bool = False
     """The step only computes, usually quickly, and only the commit makes its output visible."""
     handles_files: bool = False

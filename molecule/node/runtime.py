@@ -300,6 +300,7 @@ class Runtime:
             check_disk=self._retention.disk_monitor.check_submission,
             # The speculator is built later, with the workers.
             speculate=lambda *given: self._volatile.speculator.run(*given),  # noqa: PLW0108
+            speculate_group=lambda *given: self._volatile.speculator.run_group(*given),  # noqa: PLW0108
         )
 
     def _build_agent(self) -> None:

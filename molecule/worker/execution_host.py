@@ -31,6 +31,8 @@ from molecule.worker.node_client.node_stream import NodeStream, OpenStream
 from molecule.worker.services import node_requests
 from molecule.worker.services.comparison_jobs import ComparisonJobs
 from molecule.worker.services.trigger_host import TriggerHost
+from molecule.worker.sharing import shared_reads
+from molecule.worker.sharing.shared_attempts import SharedAttempts
 
 _log = structlog.get_logger()
 
@@ -72,6 +74,8 @@ class WorkerHost:
         self._executions: dict[str, _Attempt] = {}
         self._unassigned: dict[str, tuple[SpeculativeRead, _Attempt]] = {}
         """The read-only runs that have started before their execution was assigned."""
+        self._group = asyncio.TaskGroup()
+        self._shared = SharedAttempts(services, self._group, self._start_alone, self.handle)
         self._final_acks: dict[int, asyncio.Task[None]] = {}
         """The tasks that acknowledge stop orders, by fencing token. A stop is acknowledged when
         other executions are waiting for the stopped execution's concurrency key.
@@ -82,7 +86,6 @@ class WorkerHost:
         self._requests: dict[int, asyncio.Task[None]] = {}
         self._comparisons = ComparisonJobs(services.packages)
         self._held_back: list[w.ToWorker] = []
-        self._group = asyncio.TaskGroup()
         self._ended = asyncio.Event()
 
     async def run(self, hello: w.WorkerHello, open_stream: OpenStream) -> None:
@@ -110,6 +113,7 @@ class WorkerHost:
             )
             for execution, attempt in self._executions.items()
         ]
+        running += self._shared.running()
         status = w.WorkerStatus(
             resident_bytes=kernel_lease.resident_bytes(),
             running=running,
@@ -178,6 +182,8 @@ class WorkerHost:
                 self._services.packages.put(order.package.version, order.package.content)
             case "run" | "run_trigger" if not self._services.lease.until_us:
                 self._held_back.append(order)
+            case "run" | "stop" | "hand_back" if self._shared.defers(order):
+                pass
             case "request":
                 self._start_request(order.request)
             case "stop_request":
@@ -212,6 +218,10 @@ class WorkerHost:
             self._cancel(order.execution)
         if order.execution in self._unassigned and self._adopt(order):
             return
+        if not self._shared.add(order):
+            self._start_alone(order)
+
+    def _start_alone(self, order: w.RunExecution) -> None:
         channel = AttemptChannel(self._services.calls)
         runner = ExecutionRunner(order, self._services, self._report_step, calls=channel)
         task = self._group.create_task(self._run(order.execution, runner))
@@ -368,6 +378,9 @@ class WorkerHost:
         if request.HasField("speculate_read"):
             await self._speculate(request, request.speculate_read)
             return
+        if request.HasField("shared"):
+            self._reply_to(request.number)(await shared_reads.run(request, services))
+            return
         if request.HasField("volatile"):
             await volatile_executions.run(
                 request.volatile, self._volatile_services, self._reply_to(request.number)
@@ -410,4 +423,10 @@ class WorkerHost:
     def _tasks(self) -> list[asyncio.Task[None]]:
         running = [attempt.task for attempt in self._executions.values()]
         triggers = self._triggers.tasks()
-        return [*running, *triggers, *self._requests.values(), *self._final_acks.values()]
+        return [
+            *running,
+            *self._shared.tasks,
+            *triggers,
+            *self._requests.values(),
+            *self._final_acks.values(),
+        ]

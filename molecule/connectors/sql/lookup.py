@@ -15,7 +15,7 @@ from molecule.connector_base.sql.encoded_bytes import with_marked_decimals
 from molecule.connector_base.sql.statement import Statement
 from molecule.connectors.sql import statement_facts, time_rules
 from molecule.connectors.sql.bulk import table_links
-from molecule.connectors.sql.bulk.lookups import Lookups, Pace
+from molecule.connectors.sql.bulk.lookups import Lookups, Pace, may_serve_several_callers
 from molecule.connectors.sql.bulk.tables import converted_values
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.time_rules import TimeRules, with_time_rules
@@ -98,6 +98,7 @@ class SqlLookup(CoreCapabilities, standard=True):
         self.transaction_role = control_statements.role_of_query(self._statement)
         self.refusal = control_statements.refusal(self._statement)
         self._pace = Pace()
+        self.reads_together = may_serve_several_callers(self._statement)
         self._each = config.optional_expression("each")
         self._key = config.optional_expression("key")
         self._match = config.text("match")

@@ -18,6 +18,7 @@ from molecule.connector_base.sql.statement import Statement
 from molecule.connector_base.support.saved_cursors import SEARCH_TERMS
 from molecule.connectors.sql import statement_facts, time_rules
 from molecule.connectors.sql.bulk import table_links
+from molecule.connectors.sql.bulk.lookups import Lookups, Pace, may_serve_several_callers
 from molecule.connectors.sql.bulk.reading import read_all
 from molecule.connectors.sql.bulk.result_sink import PAGE_ROWS, too_many_rows
 from molecule.connectors.sql.connector import Sql
@@ -31,6 +32,7 @@ from molecule.connectors.sql.typed_rows import TypedRows
 from molecule.data.rows.row_batches import Rows
 from molecule.model.document import Document
 from molecule.model.effect import Effect
+from molecule.model.errors import StepError
 
 _LOOKUP_S_MAX: Final = 1.0
 
@@ -99,6 +101,8 @@ class SqlQuery(CoreCapabilities, standard=True):
         if self.cursor is None:
             self.transaction_role = control_statements.role_of_query(self._statement)
         self.reads_batches = self._rows == "each"
+        self.reads_together = self.cursor is None and may_serve_several_callers(self._statement)
+        self._pace = Pace()
         self._is_lookup = False
         """Whether the last result was short and quick. The next one is then fetched with fewer
         round trips, and the query runs again as a stream if that result is long. Both ways give
@@ -143,6 +147,8 @@ class SqlQuery(CoreCapabilities, standard=True):
         if self.cursor is not None:
             cursor = self.cursor.with_statement(statement)
             return await self._load_changes(cursor, client, request, call)
+        if call.upcoming:
+            return await self._read_together(client, statement, request, call)
         builder, values = call.list_builder, request.body
         if builder is None or not self.reads_batches:
             rows = await _read_in_memory(client, statement, values, call)
@@ -173,6 +179,26 @@ class SqlQuery(CoreCapabilities, standard=True):
         if not (client.dialect.has_static_columns and rows and rows[0]):
             return None
         return structure.of_columns(rows[0], reply.types)
+
+    async def _read_together(
+        self, client: Sql, statement: Statement, request: Request, call: CallContext
+    ) -> Reply:
+        """Answer the upcoming requests too, except those that must report an error themselves."""
+        lookups = Lookups(client, statement, call, self._pace, with_sizes=self.reads_batches)
+        await lookups.fetch([request.body, *(other.body for other in call.upcoming)], ())
+        upcoming: list[tuple[Any, ...] | None] = []
+        for other in call.upcoming:
+            try:
+                upcoming.append(shape_output(lookups.rows(other.body), self._rows))
+            except StepError:
+                upcoming.append(None)
+        values = shape_output(lookups.rows(request.body), self._rows)
+        types = lookups.types_of(lookups.rows(request.body))
+        each = (lookups.types_of(lookups.rows(other.body)) for other in call.upcoming)
+        own = {at: one for at, one in enumerate(each) if one is not types}
+        return Reply(
+            values, lookups.summary, upcoming=tuple(upcoming), types=types, upcoming_types=own
+        )
 
     async def _load_changes(
         self, cursor: Cursor, client: Sql, request: Request, call: CallContext

@@ -707,7 +707,7 @@ class RecordFlow:
 
 @dataclass(frozen=True, slots=True)
 class BatchingPlan:
-    """How a message trigger forms executions; see `message_batches.py`."""
+    """How a message trigger or a listener forms executions; see `message_batches.py`."""
 
     orders_writes: bool = False
     """Whether all writes share transactions, in the order of their messages."""
@@ -717,6 +717,8 @@ class BatchingPlan:
     """Which messages may share an execution although the trigger does not batch."""
     has_obstacle: bool = False
     """Whether `per: auto` has found that a batch may give another result."""
+    shares_requests: bool = False
+    """Whether the waiting requests of a listener may run together."""
     explanation: str = ""
     """The text for the plan of a deployment. Empty for `per: message` and for other triggers."""
 

@@ -58,6 +58,7 @@ from molecule.definition.process.checks import (
     volatile_checks,
 )
 from molecule.definition.process.model import (
+    BatchingPlan,
     Options,
     ProcessDefinition,
     SourceLocation,
@@ -148,9 +149,16 @@ def parse_process(
         )
 
     result = parse(auto_batches=False)
-    if (single := result.definition) is None or not _is_automatic(single.trigger):
+    single, functions = result.definition, registry.expressions.functions.values()
+    if (
+        single
+        and single.trigger.listening
+        and not any(batch_obstacles.of_shared_requests(single, functions))
+    ):
+        plan = BatchingPlan(shares_requests=True)
+        return replace(result, definition=replace(single, batching=plan))
+    if single is None or not _is_automatic(single.trigger):
         return result
-    functions = registry.expressions.functions.values()
     reason: object = next(batch_obstacles.of_batching(single, functions), None)
     if reason is None:
         # Batching changes the defaults of the steps, so they are read again.

@@ -164,6 +164,7 @@ def _traits(definition: ProcessDefinition) -> tuple[str, ...]:
         **{version_traits.RUNS_AT + name: True for name in definition.options.runs_at},
         version_traits.DECLARES_API: trigger.api is not None,
         version_traits.DECLARES_RESPONSES: bool(trigger.api and trigger.api.declares_responses),
+        version_traits.SHARES_REQUESTS: definition.batching.shares_requests,
         version_traits.SCHEDULED + times: bool(times),
         version_traits.REPLICATES: trigger.capabilities.replicates,
         version_traits.READS_LIST: trigger.capabilities.replicates

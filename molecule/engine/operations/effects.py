@@ -305,7 +305,7 @@ def perform(run: Run, frame: Effects) -> None:
     write = batch_writes.describe(run, frame) if frame.batching is not None else None
     keys = table_writes.upcoming_keys(run, frame) if table_writes.writes_ahead(frame) else None
     count = None if keys is None else len(keys)
-    upcoming = operation_progress.upcoming(frame, count) if len(frame.batch) > 1 else []
+    upcoming = operation_progress.upcoming(run, frame, count) if len(frame.batch) > 1 else []
     frame.waits_for_target = outages.may_wait(run, frame)
     run.call(
         frame,
@@ -447,7 +447,7 @@ def on_performed(run: Run, frame: Effects, event: RequestPerformed) -> None:
     joint_writes.share(run, frame, Joint.WRITTEN)
     request_accounting.on_reply(run, frame, event.reply)
     if answered := event.reply.upcoming:
-        for at, (item, _) in enumerate(operation_progress.upcoming(frame, len(answered))):
+        for at, (item, _) in enumerate(operation_progress.upcoming(run, frame, len(answered))):
             item.values = answered[at]
             item.types = event.reply.upcoming_types.get(at, event.reply.types)
             if operation_progress.is_reply_retained(frame):
@@ -575,7 +575,7 @@ def _finish_with_outputs(run: Run, frame: Effects, outputs: list[Document]) -> N
 
 def _finish_answered(run: Run, frame: Effects, outputs: list[Document]) -> None:
     operation_progress.finish_document(frame, outputs)
-    if frame.node.reads_once:
+    if run.reads_once(frame.node):
         single_reads.on_result(run, frame, len(outputs))
 
 
@@ -984,7 +984,7 @@ def _mark_in_doubt(run: Run, frame: Effects, *, is_fresh: bool) -> None:
 def _prepare(run: Run, frame: Effects) -> None:
     sequence, node = frame.sequence, frame.node
     goes_alone = frame.batching is not None or (node.joins_rows and frame.joint is Joint.UNSENT)
-    limit = 1 if goes_alone or node.reads_once else run.limits.effects_per_checkpoint_max
+    limit = 1 if goes_alone or run.reads_once(node) else run.limits.effects_per_checkpoint_max
     documents = sequence.documents.items[frame.next : frame.next + limit]
     chosen = []
     for document in documents:
@@ -1081,6 +1081,6 @@ def _fail_document(
         frame.stage = Stage.IDLE
         return False
     operation_progress.finish_document(frame, outputs)
-    if node.reads_once:
+    if run.reads_once(node):
         single_reads.on_failed(run, frame, failure)
     return True

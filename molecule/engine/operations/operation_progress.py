@@ -111,9 +111,11 @@ def with_earlier_pages(frame: Effects, values: tuple[Any, ...]) -> tuple[Any, ..
     return (*(item.value for item in frame.pages.items), *values)
 
 
-def upcoming(frame: Effects, count: int | None = None) -> list[tuple[Prepared, Request]]:
+def upcoming(run: Run, frame: Effects, count: int | None = None) -> list[tuple[Prepared, Request]]:
     """Return the later documents whose requests the current reply may answer as well."""
-    reads_ahead = frame.node.effect is Effect.PURE and frame.node.capabilities.reads_ahead
+    declared = frame.node.capabilities
+    may_read_ahead = declared.reads_ahead or (run.facts.is_shared and declared.reads_together)
+    reads_ahead = frame.node.effect is Effect.PURE and may_read_ahead
     if not (reads_ahead or table_writes.writes_ahead(frame)):
         return []
     unanswered = (

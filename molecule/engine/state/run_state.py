@@ -115,6 +115,8 @@ class ExecutionFacts:
     """The writes that a repair leaves out, each as `STEP` or `STEP DOCUMENT`."""
     is_replaced: bool = field(default=False, kw_only=True)
     """Whether another version of the process was active when this attempt started."""
+    is_shared: bool = field(default=False, kw_only=True)
+    """Whether each input is the request of another caller, to whom the shell responds."""
     batches: bool = False
     """Whether the shell supports long lists and writes of several documents."""
     has_key_sets: bool = False
@@ -348,7 +350,7 @@ class Run:
         """In a child execution, the inputs that failed individually."""
         self.unsent = UnsentUpdates()
         api = process.definition.trigger.api
-        is_request = not (facts.part_of or facts.begins_at)
+        is_request = not (facts.part_of or facts.begins_at or facts.is_shared)
         self.unanswered = api if api and api.declares_responses and is_request else None
         """The listener's declarations, until the execution has a response that fits them."""
         self.response_problem: Answer | None = None
@@ -512,6 +514,10 @@ class Run:
             0 < due <= latest_ms and paused_frame not in but
             for paused_frame, due in self.paused.items()
         )
+
+    def reads_once(self, node: StepNode) -> bool:
+        """Return whether one request serves a step's whole list. Callers differ in `$trigger`."""
+        return node.reads_once and not self.facts.is_shared
 
     def answer(self, answer: Answer) -> bool:
         """Queue the HTTP response for immediate commit; return False if one is already queued."""

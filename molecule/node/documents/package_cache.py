@@ -301,6 +301,8 @@ def _work_request(message: w.ToWorker) -> _WorkRequest | None:
                     return request.speculate
                 case "speculate_read":
                     return request.speculate_read
+                case "shared":
+                    return request.shared.order
                 case "dry_run":
                     return request.dry_run
                 case "test_connection" if request.test_connection.environment:

@@ -13,13 +13,20 @@ from molecule.cluster.rules.data.document_refs import signal_slot
 from molecule.cluster.rules.executions import child_executions, data_loss_window, lost_keys
 from molecule.cluster.rules.scheduling import run_queues
 from molecule.cluster.rules.write_order import writers
-from molecule.cluster.state.cluster_state import ClusterState, Deployment, Node, TriggerAssignment
+from molecule.cluster.state.cluster_state import (
+    ClusterState,
+    Deployment,
+    Node,
+    TriggerAssignment,
+    Version,
+)
 from molecule.cluster.state.execution import Execution, Intent, Signal
 from molecule.cluster.state.records.concurrency_key import Straggler
 from molecule.model.naming import completion_signals
 from molecule.model.naming.ids import ExecutionId
 from molecule.model.runtime import workloads
 from molecule.model.runtime.execution_states import ExecutionState
+from molecule.model.runtime.versions import version_traits
 from molecule.model.runtime.versions.version_traits import SCHEDULED
 from molecule.node.access import hold_records
 from molecule.node.backup.ledger import ERASURE_KIND
@@ -29,6 +36,7 @@ from molecule.wire.v1 import peer_pb2 as p
 from molecule.wire.v1 import worker_pb2 as w
 
 _RESULT: Final = "result"
+_SHARING_RULES: Final = 13
 
 PayloadName = tuple[str, str]
 """The key of a stored payload: the execution ID and the kind of payload, such as `input`."""
@@ -87,6 +95,17 @@ def upcoming_inputs(state: ClusterState, execution: Execution) -> Iterator[Paylo
                 yield name, "input"
 
 
+def _may_share(state: ClusterState, execution: Execution, version: Version) -> bool:
+    return (
+        version_traits.SHARES_REQUESTS in version.traits
+        and state.rules_version >= _SHARING_RULES
+        and execution.attempts == 1
+        and not (execution.origin or execution.begins_at or execution.input.digests)
+        and execution.progress is execution.data_age is None
+        and not any(gate.is_gated for gate in version.gates)
+    )
+
+
 def run_message(
     state: ClusterState,
     rows: Mapping[PayloadName, PayloadRow],
@@ -140,6 +159,7 @@ def run_message(
         counted_writes=counted_writes,
         has_counted_writes=counted_writes is not None,
     )
+    run.may_share = _may_share(state, execution, version) and not run.protected
     if whole.progress:
         run.skipped.extend(whole.progress.skipped)
     run.keys_lost_at_ms, run.doubts_unknown_keys = data_loss_window.missing_keys(state, execution)

@@ -93,6 +93,7 @@ class GatewayService:
     async def run(self) -> None:
         """Run the background tasks and, on the leader, process bulk actions and notifications."""
         async with asyncio.TaskGroup() as group:
+            group.create_task(self._pipeline.run())
             for run in self._background:
                 group.create_task(run())
             if self._bulk_runner is not None:

@@ -6,6 +6,8 @@ Every submission passes through the same stages:
 2. The caller is authenticated and authorized.
 3. A volatile process runs at once. Other submissions are committed, and a pure process may run
    first. If a lagging replica may have caused a refusal, stages 2 and 3 are repeated once.
+   The requests that wait at a busy listener pass stages 2 and 3 as a group. Any of them that the
+   group does not accept then passes them alone.
 4. The results become the reply, which waits for unfinished executions if the caller asked for that.
 
 Invariant: once a submission may have been accepted, no error that is raised is definite.
@@ -13,7 +15,7 @@ Invariant: once a submission may have been accepted, no error that is raised is 
 
 import asyncio
 import contextlib
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Awaitable, Callable, Iterable, Sequence
 
 from molecule.access.policy import ADMIN, Actor
 from molecule.cluster.rules import standby_protection
@@ -42,18 +44,27 @@ from molecule.node.replication.freshness import ReplicaFreshness
 from molecule.node.replication.read_barrier import ReadBarrier
 from molecule.node.replication.replica import Replica
 from molecule.node.submission import listener_requests
+from molecule.node.submission.request_groups import RequestGroups
 from molecule.node.submission.results import SubmissionResult
-from molecule.node.submission.submitter import Submitter
+from molecule.node.submission.submitter import Group, Submitter
 from molecule.storage.state_store import StateStore
 from molecule.wire.v1 import door_pb2 as d
 
 _RESPONSE_MARGIN_MS = 250
 """The part of a call's deadline that is reserved for sending the response."""
+_CLIENT_BYTES_MAX = 1_024
+"""The room that a request's input needs for the name of its caller."""
 
 SubmitVolatile = Callable[[Actor, d.SubmitRequest, int], Awaitable[list[SubmissionResult] | None]]
 """A callback that runs the submissions of a volatile process, given the longest wait in ms. It
 returns None if the process is durable.
 """
+
+SubmitVolatileGroup = Callable[[Group], Awaitable[list[SubmissionResult | None] | None]]
+"""The same for a group. A request without a result must run alone."""
+
+_Accepted = tuple[list[SubmissionResult], int]
+"""The results of a request, and the log index from which they are visible."""
 
 
 class SubmissionPipeline:
@@ -74,8 +85,11 @@ class SubmissionPipeline:
         limits: Limits,
         freshness: ReplicaFreshness,
         volatile: SubmitVolatile | None = None,
+        volatile_group: SubmitVolatileGroup | None = None,
         ask_standby: AskStandby | None = None,
     ) -> None:
+        self._volatile_group, self._limits = volatile_group, limits
+        self._groups = RequestGroups(self._accept_group)
         self._ask_standby, self._standby_wait_ms = ask_standby, limits.standby_caller_wait_ms_max
         self._guard, self._freshness, self._queries = guard, freshness, queries
         self._submitter, self._volatile = submitter, volatile
@@ -86,10 +100,78 @@ class SubmissionPipeline:
         )
         self._results_bytes_max = limits.document_bytes_max
 
+    async def run(self) -> None:
+        """Accept groups of requests until cancelled."""
+        await self._groups.run()
+
     async def submit(self, request: d.SubmitRequest, left_s: float) -> d.SubmitReply:
         """Accept the submissions and, if requested, wait for them to finish."""
+        deadline_s = asyncio.get_running_loop().time() + left_s
+        if not self._may_join_group(request):
+            return await self._submit(request, deadline_s)
+        with self._groups.joining(request) as group:
+            return await self._submit(request, deadline_s, group and await group)
+
+    def _may_join_group(self, request: d.SubmitRequest) -> bool:
+        limits, submissions = self._limits, request.submissions
+        if not request.listener or len(submissions) != 1 or request.is_over_limit:
+            return False
+        # A request that its group does not finish must have the time to run alone.
+        if 0 < request.wait_ms <= 2 * limits.speculative_run_ms_max:
+            return False
+        trait, one = version_traits.SHARES_REQUESTS, submissions[0]
+        return (
+            bool(one.content)
+            and 0 < len(one.idempotency_key) <= limits.idempotency_key_length_max
+            and one.ByteSize()
+            <= min(
+                limits.payload_inline_bytes_max - _CLIENT_BYTES_MAX,
+                limits.submission_body_bytes_max,
+            )
+            and listener_requests.version_with(self._replica.state, request, trait) is not None
+        )
+
+    async def _accept_group(self, requests: Sequence[d.SubmitRequest]) -> list[_Accepted | None]:
+        """Accept the requests that need no decision of their own."""
+        accepted: list[_Accepted | None] = [None] * len(requests)
+        callers: dict[tuple[str, ...], Actor | None] = {}
+        group: dict[int, tuple[Actor, d.SubmitRequest]] = {}
+        for at, request in enumerate(requests):
+            sent = request.credentials
+            caller = sent.bearer, sent.certificate, sent.address, request.admitted
+            if caller not in callers:
+                callers[caller] = await self._actor_for_group(request)
+            if (actor := callers[caller]) is not None:
+                listener_requests.add_client(self._replica.state, request, actor)
+                group[at] = actor, request
+        members = list(group.values())
+        if len(members) < 2 or not self._freshness.is_current():
+            return accepted
+        results = await self._volatile_group(members) if self._volatile_group else None
+        index = 0
+        if results is None:
+            within_s = self._barrier.within_s
+            results, index = await self._submitter.submit_group(members, within_s=within_s)
+        for at, result in zip(group, results, strict=True):
+            if result is not None and not _may_be_stale_refusal(result):
+                accepted[at] = [result], index
+        return accepted
+
+    async def _actor_for_group(self, request: d.SubmitRequest) -> Actor | None:
+        """Return the authorized caller, unless it is refused or its token has a quota."""
+        try:
+            actor = await listener_requests.submitting_actor(
+                self._replica.state, request, self._guard.authenticator
+            )
+            self._guard.authorizer.authorize_submission(actor, request)
+        except MoleculeError:
+            return None
+        return actor if actor.rate is None else None
+
+    async def _submit(
+        self, request: d.SubmitRequest, deadline_s: float, accepted: _Accepted | None = None
+    ) -> d.SubmitReply:
         loop = asyncio.get_running_loop()
-        deadline_s = loop.time() + left_s
         repaired_by = ""
         if request.retry_of:
             request, repaired_by = await self._fill_in_retry(request)
@@ -97,7 +179,7 @@ class SubmissionPipeline:
         if repaired_by:
             results, index = [SubmissionResult(repaired_by, repeated_key=True)], 0
         else:
-            results, index = await self._accept_with_catch_up(request, wait_ms)
+            results, index = accepted or await self._accept_with_catch_up(request, wait_ms)
         if self._standby_wait_ms and index:
             await self._wait_for_standby(
                 index, _clamp_wait(self._standby_wait_ms, deadline_s - loop.time())

@@ -11,9 +11,8 @@ Invariant: whatever happens to the run, the submission is still proposed.
 """
 
 import asyncio
-from collections.abc import Callable
-from dataclasses import dataclass
-from typing import Final, Protocol
+from collections.abc import Callable, Sequence
+from typing import Protocol
 
 from molecule.cluster.handlers.executions import submission_commands
 from molecule.cluster.rules.scheduling import placement, speculation
@@ -25,11 +24,10 @@ from molecule.model.naming.ids import NodeId
 from molecule.model.runtime.versions import version_traits
 from molecule.node.agent.service import Agent
 from molecule.node.clocks.cluster_clock import boottime_us
+from molecule.node.submission.backoffs import Backoffs
 from molecule.node.submission.results import NOT_RUN, Speculation
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
-
-_SKIPS_MAX: Final = 256
 
 
 class Worker(Protocol):
@@ -40,16 +38,6 @@ class Worker(Protocol):
     async def request(self, request: w.WorkerRequest, /) -> w.WorkerReply:
         """Send a request and return the reply. Raises `Unavailable` if the worker dies first."""
         ...
-
-
-@dataclass(slots=True)
-class _Backoff:
-    """Limits the work that is wasted on a process whose runs are often abandoned."""
-
-    version: str
-    penalty: int = 0
-    """The number of submissions to skip after the latest abandoned run."""
-    skips_left: int = 0
 
 
 class Speculator:
@@ -72,7 +60,7 @@ class Speculator:
         self._limits = limits
         self._on_run = on_run
         self._running = 0
-        self._backoffs: dict[tuple[str, str], _Backoff] = {}
+        self._backoffs, self._group_backoffs = Backoffs(), Backoffs()
 
     async def run(
         self,
@@ -92,7 +80,9 @@ class Speculator:
         ):
             return NOT_RUN
         name = (environment, version.process)
-        if self._should_skip(name, version) or not self._may_start(state, version, submission):
+        if self._backoffs.should_skip(name, version) or not self._may_start(
+            state, version, submission
+        ):
             return NOT_RUN
         worker = self._least_busy()
         if worker is None:
@@ -106,18 +96,14 @@ class Speculator:
             listens=listener is not None and version_traits.DECLARES_RESPONSES in version.traits,
         )
         order = request.speculate if version.is_pure else request.speculate_read
-        order.rules, order.batches = state.rules_version, not version.is_pure
-        order.execution, order.attempt = submission.execution, 1
-        order.environment, order.process, order.version = environment, version.process, version.id
-        order.environment_digest = digest = state.environments[environment].digest
+        digest = _fill_order(order, state, submission, version)
         order.input, order.trace = submission.input.inline, submission.trace
-        order.cluster_time_ms = state.time_ms
         within_ms = min(wait_ms, self._limits.speculative_run_ms_max)
         reply = await self._ask(worker, request, within_ms)
         if reply.is_declined:
             return Speculation(stamps=reply.stamps)
         is_completed = reply.HasField("completed")
-        self._record(name, version, is_completed=is_completed)
+        self._backoffs.record(name, version, is_completed=is_completed)
         if not (is_completed or reply.running_since_ms):
             self._on_run("abandoned")
             return Speculation(stamps=reply.stamps)
@@ -136,6 +122,49 @@ class Speculator:
         completed.environment_digest = digest
         completed.submission.CopyFrom(submission)
         return Speculation(command, response=reply.response if reply.HasField("response") else None)
+
+    async def run_group(
+        self, submissions: Sequence[c.SubmitExecution], version: Version, listener: Listener
+    ) -> list[Speculation]:
+        """Run the new requests of one listener together. Those that do not finish are not run."""
+        state, first, runs = self._state(), submissions[0], [NOT_RUN] * len(submissions)
+        name, worker = (first.environment, version.process), self._least_busy()
+        if worker is None or not speculation.is_eligible(version, first, state):
+            return runs
+        if not self._may_start(state, version, first) or self._group_backoffs.should_skip(
+            name, version
+        ):
+            return runs
+        self._agent.core.pool.record_caller(now_us=boottime_us())
+        request, admitted = w.WorkerRequest(is_listener_request=listener.checked), []
+        digest = _fill_order(request.shared.order, state, first, version)
+        for at, one in enumerate(submissions):
+            if submission_commands.is_new_and_admitted(state, one, version):
+                request.shared.requests.add(
+                    execution=one.execution, input=one.input.inline, trace=one.trace
+                )
+                admitted.append(at)
+        reply = await self._ask(worker, request, self._limits.speculative_run_ms_max)
+        self._group_backoffs.record(name, version, is_completed=bool(reply.shared))
+        for at, result in zip(admitted, reply.shared, strict=False):
+            if not result.HasField("end"):
+                continue
+            self._on_run("completed")
+            command = c.Command(version=1)
+            completed = command.submit_completed
+            completed.environment_digest, completed.started_at_ms = digest, reply.shared_at_ms
+            completed.end.CopyFrom(result.end)
+            (submission := completed.submission).CopyFrom(submissions[at])
+            if converted := result.input:
+                submission.input.inline = converted
+            submission.hint.node, submission.hint.incarnation = (
+                self._node,
+                self._agent.core.incarnation,
+            )
+            runs[at] = Speculation(
+                command, response=result.response if result.HasField("response") else None
+            )
+        return runs
 
     def _may_start(
         self, state: ClusterState, version: Version, submission: c.SubmitExecution
@@ -162,24 +191,15 @@ class Speculator:
         finally:
             self._running -= 1
 
-    def _should_skip(self, name: tuple[str, str], version: Version) -> bool:
-        backoff = self._backoffs.get(name)
-        if backoff is None or backoff.version != version.id or not backoff.skips_left:
-            return False
-        backoff.skips_left -= 1
-        return True
 
-    def _record(self, name: tuple[str, str], version: Version, *, is_completed: bool) -> None:
-        """Lower the penalty by one after a completed run, and double it after any other."""
-        backoff = self._backoffs.get(name)
-        if is_completed:
-            if backoff is not None:
-                backoff.penalty -= 1
-                if backoff.penalty <= 0:
-                    del self._backoffs[name]
-            return
-        if backoff is None or backoff.version != version.id:
-            backoff = self._backoffs[name] = _Backoff(version.id)
-        # One stalled or crashed worker abandons many runs at once, and they count as one.
-        if not backoff.skips_left:
-            backoff.penalty = backoff.skips_left = min(2 * backoff.penalty or 1, _SKIPS_MAX)
+def _fill_order(
+    order: w.RunExecution, state: ClusterState, submission: c.SubmitExecution, version: Version
+) -> str:
+    """Describe a first attempt without its input, and return the digest of its settings."""
+    environment = submission.environment
+    order.rules, order.batches = state.rules_version, not version.is_pure
+    order.execution, order.attempt = submission.execution, 1
+    order.environment, order.process, order.version = environment, version.process, version.id
+    order.environment_digest = digest = state.environments[environment].digest
+    order.cluster_time_ms = state.time_ms
+    return digest

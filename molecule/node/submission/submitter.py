@@ -6,10 +6,11 @@ error and can retry with the same idempotency key.
 """
 
 import asyncio
+import contextlib
 import hashlib
 import secrets
 from collections import Counter
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Sequence
 from dataclasses import replace
 
 from molecule.access.policy import Actor, ActorKind
@@ -52,6 +53,12 @@ from molecule.wire.v1 import worker_pb2 as w
 AskWorker = Callable[[w.WorkerRequest], Awaitable[w.WorkerReply]]
 Speculate = Callable[[c.SubmitExecution, Version, int, Listener | None], Awaitable[Speculation]]
 """Runs a submission before its commit if possible, given the caller's wait in milliseconds."""
+
+SpeculateGroup = Callable[
+    [Sequence[c.SubmitExecution], Version, Listener], Awaitable[list[Speculation]]
+]
+Group = Sequence[tuple[Actor, d.SubmitRequest]]
+"""Authorized requests to one listener, each with one small submission."""
 
 _YIELD_EVERY = 100
 """The number of submissions converted to commands before yielding to the event loop."""
@@ -121,8 +128,9 @@ class Submitter:
         limits: Limits,
         check_disk: Callable[..., None] = lambda **_: None,
         speculate: Speculate | None = None,
+        speculate_group: SpeculateGroup | None = None,
     ) -> None:
-        self._speculate = speculate
+        self._speculate, self._speculate_group = speculate, speculate_group
         self._uncommitted = 0
         self._reserved: Counter[NodeId] = Counter()
         """The uncommitted placement hints. Concurrent callers would otherwise all pick one node."""
@@ -142,12 +150,99 @@ class Submitter:
         The accepted executions are visible from that index on. An error that applies to all
         submissions is raised.
         """
-        self._uncommitted += 1
+        with self._submitting(1) as hinted:
+            return await self._submit(actor, request, hinted, within_s=within_s)
+
+    async def submit_group(
+        self, group: Group, *, within_s: float
+    ) -> tuple[list[SubmissionResult | None], int]:
+        """Accept a group with one log entry, and return the results with its index.
+
+        A request without a result was not proposed. It must be submitted alone, which also finds
+        the reason to refuse it. An error applies to the whole group.
+        """
+        with self._submitting(len(group)) as hinted:
+            try:
+                runs, keys = await self._group_commands(group, hinted)
+            except MoleculeError:
+                return [None] * len(group), 0
+            if not (commands := [run.command for run in runs if run.command is not None]):
+                return [None] * len(group), 0
+            done = await self._forwarder.propose_with_retry(commands, within_s=within_s)
+        outcomes, results = iter(done.outcomes), list[SubmissionResult | None]()
+        for at, run in enumerate(runs):
+            result = run.command and command_result(run.command, next(outcomes), run.response)
+            results.append(
+                replace(result, idempotency_key=keys[at]) if result and at in keys else result
+            )
+        return results, done.index
+
+    async def _group_commands(
+        self, group: Group, hinted: list[NodeId]
+    ) -> tuple[list[Speculation], dict[int, str]]:
+        """Return the command of each request, and the keys that the listener has derived."""
+        state, (actor, first) = self._state(), group[0]
+        deployment, version = self.find_deployment(first)
+        listener, environment = (
+            listener_requests.find_listener(state, first),
+            deployment.environment,
+        )
+        runs, derived_keys = [NOT_RUN] * len(group), dict[int, str]()
+        self._check_quota(actor, first, environment)
+        is_open = state.runs_here(environment, version.process) and not self._admission_error(
+            actor, first, 0
+        )
+        if listener is None or not is_open:
+            return runs, derived_keys
+        speculate = (
+            self._speculate_group if first.wait_ms and speculation.is_candidate(version) else None
+        )
+        stamps: Sequence[w.DoorStamp] = [w.DoorStamp()] * len(group)
+        if speculate is None:
+            inputs = [request.submissions[0].input for _, request in group]
+            stamps = await self._stamps(inputs, listener, deployment, version)
+        commands: dict[int, c.SubmitExecution] = {}
+        for at, ((actor, request), stamp) in enumerate(zip(group, stamps, strict=True)):
+            submission = request.submissions[0]
+            if stamp.code or len(stamp.input) > self._limits.payload_inline_bytes_max:
+                continue
+            command = commands[at] = await self._build_command(
+                actor, submission, stamp, deployment, version
+            )
+            if stamp.idempotency_key:
+                key = derived_keys[at] = listener_requests.scoped_key(
+                    environment, version.process, stamp.idempotency_key
+                )
+                self._keep_key(command, stamp, version)
+            else:
+                key = listener_requests.effective_key(
+                    state, request, actor, submission.idempotency_key
+                )
+            self._add_request(command, request, key)
+        if speculate is not None:
+            return await speculate(list(commands.values()), version, listener), derived_keys
+        hint = None
+        for at, command in commands.items():
+            if hint is None:
+                runs[at] = Speculation(self._with_hint(command, hinted))
+                hint = command.hint if command.HasField("hint") else None
+            else:
+                # Only the executions of one node can run together. The commit checks each hint.
+                command.hint.CopyFrom(hint)
+                hinted.append(NodeId(hint.node))
+                self._reserved[hinted[-1]] += 1
+                runs[at] = Speculation(c.Command(version=1, submit_execution=command))
+        return runs, derived_keys
+
+    @contextlib.contextmanager
+    def _submitting(self, count: int) -> Iterator[list[NodeId]]:
+        """Count uncommitted submissions, and release the placement hints that they have got."""
+        self._uncommitted += count
         hinted: list[NodeId] = []
         try:
-            return await self._submit(actor, request, hinted, within_s=within_s)
+            yield hinted
         finally:
-            self._uncommitted -= 1
+            self._uncommitted -= count
             for node in hinted:
                 self._reserved[node] -= 1
 
@@ -459,14 +554,24 @@ class Submitter:
                 for item in request.submissions
             ]
         listener = listener_requests.find_listener(self._state(), request)
+        inputs = [submission.input for submission in request.submissions]
+        return await self._stamps(inputs, listener, deployment, version)
+
+    async def _stamps(
+        self,
+        inputs: Sequence[bytes],
+        listener: Listener | None,
+        deployment: Deployment,
+        version: Version,
+    ) -> Sequence[w.DoorStamp]:
         is_checked = listener is not None and listener.checked
         if not version.keyed and not version.tracked and not is_checked:
-            return [w.DoorStamp() for _ in request.submissions]
+            return [w.DoorStamp()] * len(inputs)
         evaluation = w.EvaluateDoor(
             version=version.id,
             process=version.process,
             environment=deployment.environment,
-            inputs=[submission.input for submission in request.submissions],
+            inputs=inputs,
             is_listener_request=is_checked,
         )
         reply = await self._ask_worker(w.WorkerRequest(door=evaluation))

@@ -40,11 +40,13 @@ class VolatileRecorder:
 
         The sample contains every Nth execution of each process, failed executions and all dry runs.
         """
-        limits = self._limits
-        every = limits.volatile_sample_every
         # A user started the dry run manually and expects to find it in the history.
-        if not record.dry_run and not (every and self._is_sampled(record, every)):
-            return
+        if record.dry_run or self.is_sampled(record.process, record.state):
+            self.keep(record)
+
+    def keep(self, record: c.VolatileRecord) -> None:
+        """Buffer a record of the sample."""
+        limits = self._limits
         if len(self._buffer) >= limits.volatile_records_max:
             self._metrics.dropped(1)
             return
@@ -54,12 +56,15 @@ class VolatileRecorder:
         self._buffer.append(record)
         self._has_records.set()
 
-    def _is_sampled(self, record: c.VolatileRecord, every: int) -> bool:
-        counts = self._counts_by_process
-        if record.process not in counts and len(counts) >= self._limits.metric_process_labels_max:
+    def is_sampled(self, process: str, state: str) -> bool:
+        """Count a finished execution, and return whether it belongs to the sample."""
+        counts, every = self._counts_by_process, self._limits.volatile_sample_every
+        if not every:
+            return False
+        if process not in counts and len(counts) >= self._limits.metric_process_labels_max:
             counts.clear()
-        count = counts[record.process] = counts.get(record.process, -1) + 1
-        return count % every == 0 or record.state == ExecutionState.FAILED
+        count = counts[process] = counts.get(process, -1) + 1
+        return count % every == 0 or state == ExecutionState.FAILED
 
     async def run(self) -> None:
         """Flush the buffered records periodically, until cancelled."""

@@ -114,15 +114,25 @@ class VolatileHost:
                 message = f"the dry run did not finish within the caller's wait of {within_ms} ms"
                 raise DeadlineExceeded(message) from None
 
+    async def run_group(self, request: w.WorkerRequest) -> w.WorkerReply:
+        """Run several requests together. Raises the same errors as `dry_run`."""
+        with self._occupy_slot(len(request.shared.requests)):
+            link = await self._acquire_link(at_once=True)
+            try:
+                async with asyncio.timeout(self._limits.speculative_run_ms_max / 1_000):
+                    return await link.request(request, lambda _: None)
+            except TimeoutError:
+                return w.WorkerReply()
+
     @contextmanager
-    def _occupy_slot(self) -> Iterator[None]:
-        self._check_can_start()
-        self.running += 1
+    def _occupy_slot(self, count: int = 1) -> Iterator[None]:
+        self._check_can_start(count)
+        self.running += count
         self._is_idle.clear()
         try:
             yield
         finally:
-            self.running -= 1
+            self.running -= count
             if not self.running:
                 self._is_idle.set()
 
@@ -144,12 +154,12 @@ class VolatileHost:
         self._is_stopping = True
         await self._is_idle.wait()
 
-    def _check_can_start(self) -> None:
+    def _check_can_start(self, count: int) -> None:
         self.check_lease()
         if self._is_stopping or self._is_draining():
             raise Draining(f"node {self._node} is draining")
         limit = self._limits.volatile_executions_max
-        if self.running >= limit:
+        if self.running + count > limit:
             raise Overloaded(
                 f"node {self._node} is already running {limit} volatile executions "
                 "(limit: volatile_executions_max)",

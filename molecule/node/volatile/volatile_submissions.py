@@ -10,12 +10,12 @@ most `volatile_tries_max` attempts, all with the same id and therefore the same 
 import asyncio
 import time
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Final, Protocol
 
 from molecule.access.policy import Actor
 from molecule.cluster.handlers.executions import volatile_execution_commands
-from molecule.cluster.rules.scheduling import maintenance_mode, placement, run_queues
+from molecule.cluster.rules.scheduling import maintenance_mode, placement, quotas, run_queues
 from molecule.cluster.state.cluster_state import ClusterState, Deployment, Version
 from molecule.cluster.state.entry_changes import EntryResult
 from molecule.cluster.state.records.access import HUB_WAIT_KIND
@@ -28,8 +28,9 @@ from molecule.model.settings import node_software
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.replication import protobuf_conversion, rejections
 from molecule.node.submission import listener_requests
+from molecule.node.submission.backoffs import Backoffs
 from molecule.node.submission.results import SubmissionResult, refused_result
-from molecule.node.submission.submitter import Submitter, new_execution_id
+from molecule.node.submission.submitter import Group, Submitter, new_execution_id
 from molecule.node.volatile.history_recorder import VolatileRecorder
 from molecule.node.volatile.local_runner import OnVolatileReply, VolatileHost, most_actionable_error
 from molecule.node.volatile.quota_limiter import VolatileQuotaLimiter
@@ -104,6 +105,7 @@ class VolatileDispatcher:
         self._records = records
         self._metrics = metrics
         self._limits = limits
+        self._group_backoffs = Backoffs()
         self._quotas = VolatileQuotaLimiter()
         self._calls: dict[str, set[asyncio.Timeout]] = {}
         """The calls in flight to each other node, as timeout handles that can abort the wait."""
@@ -158,6 +160,80 @@ class VolatileDispatcher:
             tasks = [group.create_task(self._first_response(item)) for item in pending]
         return [SubmissionResult(volatile=task.result()) for task in tasks]
 
+    async def submit_group(self, group: Group) -> list[SubmissionResult | None] | None:
+        """Run the requests of one listener together on this node, or return None if it is durable.
+
+        A request without a result has left no trace, and must be submitted alone.
+        """
+        first, results = group[0][1], list[SubmissionResult | None]([None] * len(group))
+        try:
+            deployment, version = self._submitter.find_deployment(first)
+            if version.durability != VOLATILE:
+                return None
+            sample = self._prepare(
+                first.submissions[0],
+                first,
+                deployment,
+                version,
+                actor=group[0][0],
+                wait_ms=first.wait_ms,
+            )
+            if not self._may_run_group(sample, first, version):
+                return results
+            started_ns, order = time.monotonic_ns(), sample.order
+            request = _shared_request(group, order)
+            reply = await self._host.run_group(request)
+        except MoleculeError:
+            return results
+        name, took_us = (
+            (order.environment, order.process),
+            (time.monotonic_ns() - started_ns) // 1_000,
+        )
+        self._group_backoffs.record(name, version, is_completed=bool(reply.shared))
+        for at, (sent, shared) in enumerate(
+            zip(request.shared.requests, reply.shared, strict=False)
+        ):
+            if not shared.HasField("end"):
+                continue
+            self._metrics.started(name)
+            self._metrics.ended(name, "completed")
+            end = shared.end
+            result = d.SubmitResult(
+                execution=sent.execution, state=end.state, result=end.result.inline, volatile=True
+            )
+            if end.HasField("answer"):
+                result.answer.CopyFrom(end.answer)
+            response = shared.response if shared.HasField("response") else None
+            results[at] = SubmissionResult(volatile=result, response=response)
+            if self._records.is_sampled(order.process, end.state):
+                order.execution, order.input = sent.execution, sent.input
+                own = replace(
+                    sample, actor=group[at][0], submission=group[at][1].submissions[0], tries=1
+                )
+                report = w.VolatileSaid(
+                    state=end.state,
+                    node=self._node,
+                    steps=end.steps,
+                    sent_to=end.sent_to,
+                    tally=end.tally,
+                )
+                self._records.keep(_history_record(own, report, took_us))
+        return results
+
+    def _may_run_group(
+        self, sample: _PendingSubmission, request: d.SubmitRequest, version: Version
+    ) -> bool:
+        state, order = self._state(), sample.order
+        self._validate(request, request.wait_ms)
+        self._check_can_start(order)
+        return (
+            state.runs_here(order.environment, version.process)
+            and listener_requests.paused_error(state, request) is None
+            and quotas.quota_of(state, order.environment) is None
+            and self._candidate_nodes(sample)[0] == self._node
+            and not self._group_backoffs.should_skip((order.environment, order.process), version)
+        )
+
     def _validate(self, request: d.SubmitRequest, wait_ms: int) -> None:
         name = request.process
         if not wait_ms:
@@ -185,10 +261,9 @@ class VolatileDispatcher:
     ) -> _PendingSubmission:
         within_ms = min(wait_ms, version.timeout_ms or wait_ms)
         now_ms = self._cluster_time_ms()
-        id_suffix = new_execution_id(wall_ms()).removeprefix("e")
         listener = listener_requests.find_listener(self._state(), request)
         order = w.RunVolatile(
-            execution=f"{volatile_execution_commands.PREFIX}{id_suffix}",
+            execution=_new_id(),
             process=version.process,
             version=version.id,
             environment=deployment.environment,
@@ -411,6 +486,26 @@ class VolatileDispatcher:
 
     def _remaining_ms(self, pending: _PendingSubmission) -> int:
         return int((pending.deadline_s - asyncio.get_running_loop().time()) * 1_000)
+
+
+def _new_id() -> str:
+    return volatile_execution_commands.PREFIX + new_execution_id(wall_ms()).removeprefix("e")
+
+
+def _shared_request(group: Group, sample: w.RunVolatile) -> w.WorkerRequest:
+    request = w.WorkerRequest(is_listener_request=sample.checked)
+    order = request.shared.order
+    order.execution, order.attempt, order.is_volatile = sample.execution, 1, True
+    order.environment, order.process, order.version = (
+        sample.environment,
+        sample.process,
+        sample.version,
+    )
+    order.cluster_time_ms = sample.cluster_time_ms
+    for _, one in group:
+        content, trace = one.submissions[0].input, one.credentials.trace
+        request.shared.requests.add(execution=_new_id(), input=content, trace=trace)
+    return request
 
 
 def _submit_result(pending: _PendingSubmission, report: w.VolatileSaid) -> d.SubmitResult:

@@ -312,6 +312,7 @@ def build_gateway_service(deps: GatewayDependencies) -> GatewayService:
 def _build_pipeline(
     deps: GatewayDependencies, guard: RequestGuard, queries: QueryRouter, repairs: Repairs
 ) -> SubmissionPipeline:
+    volatile = deps.volatile.build_dispatcher(deps.submit)
     return SubmissionPipeline(
         ask_standby=deps.ask_standby,
         guard=guard,
@@ -324,7 +325,8 @@ def _build_pipeline(
         barrier=_build_barrier(deps),
         until_applied=deps.until_applied,
         limits=deps.config.limits,
-        volatile=deps.volatile.build_dispatcher(deps.submit).submit,
+        volatile=volatile.submit,
+        volatile_group=volatile.submit_group,
         freshness=deps.freshness,
     )
 

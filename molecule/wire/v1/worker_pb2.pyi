@@ -1762,6 +1762,7 @@ class RunExecution(_message.Message):
     SET_ASIDE_FROM_FIELD_NUMBER: _builtins.int
     INPUT_MS_FIELD_NUMBER: _builtins.int
     IS_HOLD_RELEASED_FIELD_NUMBER: _builtins.int
+    MAY_SHARE_FIELD_NUMBER: _builtins.int
     IS_REPLACED_FIELD_NUMBER: _builtins.int
     execution: _builtins.str
     token: _builtins.int
@@ -1834,6 +1835,8 @@ class RunExecution(_message.Message):
     """See `DataAge`; 0 if it is `submitted_at_ms`."""
     is_hold_released: _builtins.bool
     """It may run even if its version is held."""
+    may_share: _builtins.bool
+    """It is a plain first attempt, which may run together with others."""
     is_replaced: _builtins.bool
     """Another version of the process is active."""
     @_builtins.property
@@ -1909,11 +1912,12 @@ class RunExecution(_message.Message):
         set_aside_from: _builtins.str = ...,
         input_ms: _builtins.int = ...,
         is_hold_released: _builtins.bool = ...,
+        may_share: _builtins.bool = ...,
         is_replaced: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["input_ref", b"input_ref", "position_ref", b"position_ref"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["alone", b"alone", "assume", b"assume", "attempt", b"attempt", "batches", b"batches", "begins_at", b"begins_at", "cancelled", b"cancelled", "careful", b"careful", "cluster_time_ms", b"cluster_time_ms", "counted_writes", b"counted_writes", "credentials_version", b"credentials_version", "deadline_in_ms", b"deadline_in_ms", "doubts_unknown_keys", b"doubts_unknown_keys", "environment", b"environment", "environment_digest", b"environment_digest", "erasure_serial", b"erasure_serial", "execution", b"execution", "has_counted_writes", b"has_counted_writes", "has_new_keys", b"has_new_keys", "input", b"input", "input_ms", b"input_ms", "input_ref", b"input_ref", "is_hold_released", b"is_hold_released", "is_replaced", b"is_replaced", "is_volatile", b"is_volatile", "keys_lost_at_ms", b"keys_lost_at_ms", "may_overwrite", b"may_overwrite", "may_repeat", b"may_repeat", "open_intents", b"open_intents", "origin", b"origin", "position", b"position", "position_ref", b"position_ref", "primary_lost_at_ms", b"primary_lost_at_ms", "process", b"process", "protected", b"protected", "reconciled_keys", b"reconciled_keys", "restored_at_ms", b"restored_at_ms", "rules", b"rules", "sequence", b"sequence", "set_aside_from", b"set_aside_from", "signals", b"signals", "skipped", b"skipped", "submitted_at_ms", b"submitted_at_ms", "token", b"token", "trace", b"trace", "version", b"version", "versions_lost_at_ms", b"versions_lost_at_ms", "waits_for_targets", b"waits_for_targets", "workload", b"workload", "writes_exclusively", b"writes_exclusively"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["alone", b"alone", "assume", b"assume", "attempt", b"attempt", "batches", b"batches", "begins_at", b"begins_at", "cancelled", b"cancelled", "careful", b"careful", "cluster_time_ms", b"cluster_time_ms", "counted_writes", b"counted_writes", "credentials_version", b"credentials_version", "deadline_in_ms", b"deadline_in_ms", "doubts_unknown_keys", b"doubts_unknown_keys", "environment", b"environment", "environment_digest", b"environment_digest", "erasure_serial", b"erasure_serial", "execution", b"execution", "has_counted_writes", b"has_counted_writes", "has_new_keys", b"has_new_keys", "input", b"input", "input_ms", b"input_ms", "input_ref", b"input_ref", "is_hold_released", b"is_hold_released", "is_replaced", b"is_replaced", "is_volatile", b"is_volatile", "keys_lost_at_ms", b"keys_lost_at_ms", "may_overwrite", b"may_overwrite", "may_repeat", b"may_repeat", "may_share", b"may_share", "open_intents", b"open_intents", "origin", b"origin", "position", b"position", "position_ref", b"position_ref", "primary_lost_at_ms", b"primary_lost_at_ms", "process", b"process", "protected", b"protected", "reconciled_keys", b"reconciled_keys", "restored_at_ms", b"restored_at_ms", "rules", b"rules", "sequence", b"sequence", "set_aside_from", b"set_aside_from", "signals", b"signals", "skipped", b"skipped", "submitted_at_ms", b"submitted_at_ms", "token", b"token", "trace", b"trace", "version", b"version", "versions_lost_at_ms", b"versions_lost_at_ms", "waits_for_targets", b"waits_for_targets", "workload", b"workload", "writes_exclusively", b"writes_exclusively"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -2175,6 +2179,7 @@ class WorkerRequest(_message.Message):
     DESCRIBE_FIELD_NUMBER: _builtins.int
     SPECULATE_FIELD_NUMBER: _builtins.int
     SPECULATE_READ_FIELD_NUMBER: _builtins.int
+    SHARED_FIELD_NUMBER: _builtins.int
     DRY_RUN_FIELD_NUMBER: _builtins.int
     TEST_CONNECTION_FIELD_NUMBER: _builtins.int
     DESIGN_FIELD_NUMBER: _builtins.int
@@ -2211,6 +2216,8 @@ class WorkerRequest(_message.Message):
         """The same for a process that also reads."""
 
     @_builtins.property
+    def shared(self) -> Global___RunShared: ...
+    @_builtins.property
     def dry_run(self) -> Global___DryRun: ...
     @_builtins.property
     def test_connection(self) -> Global___TestConnection: ...
@@ -2230,6 +2237,7 @@ class WorkerRequest(_message.Message):
         describe: Global___DescribeVersion | None = ...,
         speculate: Global___RunExecution | None = ...,
         speculate_read: Global___RunExecution | None = ...,
+        shared: Global___RunShared | None = ...,
         dry_run: Global___DryRun | None = ...,
         test_connection: Global___TestConnection | None = ...,
         design: Global___DesignTask | None = ...,
@@ -2239,15 +2247,100 @@ class WorkerRequest(_message.Message):
         is_listener_request: _builtins.bool = ...,
         listens: _builtins.bool = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["build", b"build", "describe", b"describe", "describe_network", b"describe_network", "design", b"design", "door", b"door", "drain_triggers", b"drain_triggers", "dry_run", b"dry_run", "kind", b"kind", "speculate", b"speculate", "speculate_read", b"speculate_read", "test_connection", b"test_connection", "volatile", b"volatile"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["build", b"build", "describe", b"describe", "describe_network", b"describe_network", "design", b"design", "door", b"door", "drain_triggers", b"drain_triggers", "dry_run", b"dry_run", "kind", b"kind", "shared", b"shared", "speculate", b"speculate", "speculate_read", b"speculate_read", "test_connection", b"test_connection", "volatile", b"volatile"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["build", b"build", "describe", b"describe", "describe_network", b"describe_network", "design", b"design", "door", b"door", "drain_triggers", b"drain_triggers", "dry_run", b"dry_run", "is_listener_request", b"is_listener_request", "kind", b"kind", "listens", b"listens", "number", b"number", "speculate", b"speculate", "speculate_read", b"speculate_read", "stamps_input", b"stamps_input", "test_connection", b"test_connection", "volatile", b"volatile"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["build", b"build", "describe", b"describe", "describe_network", b"describe_network", "design", b"design", "door", b"door", "drain_triggers", b"drain_triggers", "dry_run", b"dry_run", "is_listener_request", b"is_listener_request", "kind", b"kind", "listens", b"listens", "number", b"number", "shared", b"shared", "speculate", b"speculate", "speculate_read", b"speculate_read", "stamps_input", b"stamps_input", "test_connection", b"test_connection", "volatile", b"volatile"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
-    _WhichOneofReturnType_kind: _TypeAlias = _typing.Literal["build", "door", "volatile", "describe", "speculate", "speculate_read", "dry_run", "test_connection", "design", "describe_network", "drain_triggers"]  # noqa: Y015
+    _WhichOneofReturnType_kind: _TypeAlias = _typing.Literal["build", "door", "volatile", "describe", "speculate", "speculate_read", "shared", "dry_run", "test_connection", "design", "describe_network", "drain_triggers"]  # noqa: Y015
     _WhichOneofArgType_kind: _TypeAlias = _typing.Literal["kind", b"kind"]  # noqa: Y015
     def WhichOneof(self, oneof_group: _WhichOneofArgType_kind) -> _WhichOneofReturnType_kind | None: ...
 
 Global___WorkerRequest: _TypeAlias = WorkerRequest  # noqa: Y015
+
+@_typing.final
+class RunShared(_message.Message):
+    """Runs the requests of several callers together. The process writes nothing."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    @_typing.final
+    class Request(_message.Message):
+        DESCRIPTOR: _descriptor.Descriptor
+
+        EXECUTION_FIELD_NUMBER: _builtins.int
+        INPUT_FIELD_NUMBER: _builtins.int
+        TRACE_FIELD_NUMBER: _builtins.int
+        execution: _builtins.str
+        input: _builtins.bytes
+        trace: _builtins.bytes
+        def __init__(
+            self,
+            *,
+            execution: _builtins.str = ...,
+            input: _builtins.bytes = ...,
+            trace: _builtins.bytes = ...,
+        ) -> None: ...
+        _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+        def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+        _ClearFieldArgType: _TypeAlias = _typing.Literal["execution", b"execution", "input", b"input", "trace", b"trace"]  # noqa: Y015
+        def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+        def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+    ORDER_FIELD_NUMBER: _builtins.int
+    REQUESTS_FIELD_NUMBER: _builtins.int
+    @_builtins.property
+    def order(self) -> Global___RunExecution:
+        """What the requests have in common."""
+
+    @_builtins.property
+    def requests(self) -> _containers.RepeatedCompositeFieldContainer[Global___RunShared.Request]: ...
+    def __init__(
+        self,
+        *,
+        order: Global___RunExecution | None = ...,
+        requests: _abc.Iterable[Global___RunShared.Request] | None = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _typing.Literal["order", b"order"]  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["order", b"order", "requests", b"requests"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___RunShared: _TypeAlias = RunShared  # noqa: Y015
+
+@_typing.final
+class SharedResult(_message.Message):
+    """The outcome of one request of `RunShared`."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    END_FIELD_NUMBER: _builtins.int
+    INPUT_FIELD_NUMBER: _builtins.int
+    RESPONSE_FIELD_NUMBER: _builtins.int
+    input: _builtins.bytes
+    """As in `DoorStamp`."""
+    @_builtins.property
+    def end(self) -> _commands_pb2.EndAttempt:
+        """Absent if the request must run alone."""
+
+    @_builtins.property
+    def response(self) -> _commands_pb2.HttpAnswer:
+        """As in `WorkerReply`."""
+
+    def __init__(
+        self,
+        *,
+        end: _commands_pb2.EndAttempt | None = ...,
+        input: _builtins.bytes = ...,
+        response: _commands_pb2.HttpAnswer | None = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _typing.Literal["end", b"end", "response", b"response"]  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["end", b"end", "input", b"input", "response", b"response"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___SharedResult: _TypeAlias = SharedResult  # noqa: Y015
 
 @_typing.final
 class DesignTask(_message.Message):
@@ -2965,6 +3058,8 @@ class WorkerReply(_message.Message):
     DESCRIPTION_FIELD_NUMBER: _builtins.int
     COMPLETED_FIELD_NUMBER: _builtins.int
     RUNNING_SINCE_MS_FIELD_NUMBER: _builtins.int
+    SHARED_FIELD_NUMBER: _builtins.int
+    SHARED_AT_MS_FIELD_NUMBER: _builtins.int
     IS_DECLINED_FIELD_NUMBER: _builtins.int
     DRY_RUN_FIELD_NUMBER: _builtins.int
     TESTED_FIELD_NUMBER: _builtins.int
@@ -2986,6 +3081,8 @@ class WorkerReply(_message.Message):
     """JSON; see molecule/definition/version_description.py."""
     running_since_ms: _builtins.int
     """Set if the run of `speculate_read` continues once its execution is assigned to this worker."""
+    shared_at_ms: _builtins.int
+    """The time of acceptance that those requests saw."""
     is_declined: _builtins.bool
     """The run did not start, because of its entry in `stamps`."""
     dry_run: _builtins.bytes
@@ -3005,6 +3102,10 @@ class WorkerReply(_message.Message):
     @_builtins.property
     def completed(self) -> _commands_pb2.SubmitCompleted:
         """The result of `speculate`, without the submission; absent if the run was abandoned."""
+
+    @_builtins.property
+    def shared(self) -> _containers.RepeatedCompositeFieldContainer[Global___SharedResult]:
+        """In the order of the requests; empty if abandoned."""
 
     @_builtins.property
     def tested(self) -> Global___ConnectionTested: ...
@@ -3032,6 +3133,8 @@ class WorkerReply(_message.Message):
         description: _builtins.bytes = ...,
         completed: _commands_pb2.SubmitCompleted | None = ...,
         running_since_ms: _builtins.int = ...,
+        shared: _abc.Iterable[Global___SharedResult] | None = ...,
+        shared_at_ms: _builtins.int = ...,
         is_declined: _builtins.bool = ...,
         dry_run: _builtins.bytes = ...,
         tested: Global___ConnectionTested | None = ...,
@@ -3041,7 +3144,7 @@ class WorkerReply(_message.Message):
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["completed", b"completed", "increment", b"increment", "response", b"response", "tested", b"tested", "volatile", b"volatile"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["code", b"code", "completed", b"completed", "description", b"description", "design", b"design", "dry_run", b"dry_run", "environment_settings", b"environment_settings", "findings", b"findings", "goes_on", b"goes_on", "increment", b"increment", "is_declined", b"is_declined", "is_ping", b"is_ping", "lacks_credentials", b"lacks_credentials", "message", b"message", "number", b"number", "response", b"response", "running_since_ms", b"running_since_ms", "stamps", b"stamps", "tested", b"tested", "versions", b"versions", "volatile", b"volatile", "warnings", b"warnings"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["code", b"code", "completed", b"completed", "description", b"description", "design", b"design", "dry_run", b"dry_run", "environment_settings", b"environment_settings", "findings", b"findings", "goes_on", b"goes_on", "increment", b"increment", "is_declined", b"is_declined", "is_ping", b"is_ping", "lacks_credentials", b"lacks_credentials", "message", b"message", "number", b"number", "response", b"response", "running_since_ms", b"running_since_ms", "shared", b"shared", "shared_at_ms", b"shared_at_ms", "stamps", b"stamps", "tested", b"tested", "versions", b"versions", "volatile", b"volatile", "warnings", b"warnings"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

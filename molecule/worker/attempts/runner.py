@@ -310,11 +310,19 @@ class ExecutionRunner:
             else:
                 raise Unavailable(opened.process.hold)
 
+    def _new_interpreter(self, opened: OpenedProcess, facts: ExecutionFacts) -> Interpreter:
+        return Interpreter(opened.process, facts, self._services.limits)
+
+    async def _started_event(self, opened: OpenedProcess) -> Started:
+        return await attempt_start.started_event(
+            self._order, opened.process, self._assignment, self._record_reader, self._now_ms
+        )
+
     async def _run_opened(self, opened: OpenedProcess) -> None:
         facts = attempt_start.execution_facts(
             self._order, settle_ms=self._services.settle_ms, keeps_failures=self._is_durable
         )
-        interpreter = Interpreter(opened.process, facts, self._services.limits)
+        interpreter = self._new_interpreter(opened, facts)
         progress = opened.process.definition.progress
         self._internal_clients.keys.baselines = progress.baselines
         if facts.inherits_keys:
@@ -324,9 +332,7 @@ class ExecutionRunner:
             # Reading the input and position can also crash a worker, so it counts as a step of this
             # execution.
             await self.running_steps.begin(_READING, "reading")
-            started = await attempt_start.started_event(
-                self._order, opened.process, self._assignment, self._record_reader, self._now_ms
-            )
+            started = await self._started_event(opened)
             self.running_steps.end(_READING)
         if opened.process.definition.batching.has_obstacle:
             write_preview.refuse_retried_batch(facts, started.documents)

@@ -15,6 +15,7 @@ from molecule.engine.protocol.events import RequestFailed, RequestPerformed
 from molecule.engine.protocol.instructions import Commit, Finish, PerformRequest
 from molecule.expression import expression
 from molecule.model.effect import Blame, ErrorClass
+from molecule.model.encoding import trace_context
 from molecule.model.naming.ids import EffectKey
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.telemetry import activity, logs
@@ -83,6 +84,13 @@ class WorkerMetrics:
     def trace(self, order: w.RunExecution) -> AttemptTrace:
         """Create the span recorder for an attempt."""
         return AttemptTrace(self._spans, order, node=self._node)
+
+    def is_traced(self, execution: str, trace: bytes) -> bool:
+        """Return whether the spans of an execution are recorded."""
+        if self._spans is None:
+            return False
+        context = self._spans.decide_sampling(trace_context.execution_context(execution, trace))
+        return context.sampling is trace_context.Sampling.YES
 
     def ended_elsewhere(self, ended: w.EndedElsewhere) -> None:
         """Record the span of an execution that finished while no worker owned it."""

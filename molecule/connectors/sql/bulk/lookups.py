@@ -16,7 +16,12 @@ from molecule.component.contract import CallContext
 from molecule.connector_base.sql.statement import Statement
 from molecule.connectors.sql.bulk.result_sink import too_many_rows
 from molecule.connectors.sql.connector import Sql
-from molecule.connectors.sql.prepared.statements import read_at_most, read_joined
+from molecule.connectors.sql.dialects.postgresql.dialect import Postgresql
+from molecule.connectors.sql.prepared.statements import (
+    calls_only_known_functions,
+    read_at_most,
+    read_joined,
+)
 from molecule.connectors.sql.typed_rows import TypedRows, read_typed_rows
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
@@ -38,6 +43,10 @@ _ERRORS_OF_ANY_FORM: Final = (ErrorClass.DATA, ErrorClass.TRANSIENT_DEFINITE)
 _ORDERED: Final = re.compile(r"\border\s+by\b", re.IGNORECASE)
 
 
+class _NoSizesError(Exception):
+    """In PostgreSQL, only a single key or a prepared join has the sizes of its types."""
+
+
 @dataclass(slots=True)
 class Pace:
     """The measurements of a step's previous call, which spare the next one a slow start."""
@@ -52,7 +61,17 @@ class Pace:
 class Lookups:
     """The rows that one call has fetched, by key."""
 
-    def __init__(self, client: Sql, statement: Statement, call: CallContext, pace: Pace) -> None:
+    def __init__(
+        self,
+        client: Sql,
+        statement: Statement,
+        call: CallContext,
+        pace: Pace,
+        *,
+        with_sizes: bool = False,
+    ) -> None:
+        """`with_sizes` is that of `read_at_most`."""
+        self._with_sizes = with_sizes
         self._client, self._statement, self._call = client, statement, call
         self._rows: dict[str, _Rows] = {}
         self._pace, self._columns = pace, pace.columns
@@ -123,6 +142,8 @@ class Lookups:
             self._pace.has_prepared_join = False
             try:
                 await (self._fetch_many(batch) if is_numbered else self._fetch_one(batch[0]))
+            except _NoSizesError:
+                self._joins, self._size_max = False, 1
             except StepError as error:
                 self._pace.size = 1
                 is_data = error.error_class is ErrorClass.DATA
@@ -181,7 +202,14 @@ class Lookups:
         size_bytes = sum(len(str(value)) for key in keys for value in key.values())
         self._call.report_sent(size_bytes=size_bytes)
         if not is_numbered:
-            rows = await read_at_most(self._client, self._statement, keys[0], self._call, rows_max)
+            rows = await read_at_most(
+                self._client,
+                self._statement,
+                keys[0],
+                self._call,
+                rows_max,
+                with_sizes=self._with_sizes,
+            )
         else:
             rows = await self._read_together(keys)
         if rows is None:
@@ -198,10 +226,14 @@ class Lookups:
     async def _read_together(self, keys: list[_Key]) -> TypedRows | None:
         dialect, rows_max, query = self._client.dialect, self._client.rows_max, self._statement
         if self._joins and (
-            outcome := await read_joined(self._client, query, keys, _NUMBER, self._call)
+            outcome := await read_joined(
+                self._client, query, keys, _NUMBER, self._call, with_sizes=self._with_sizes
+            )
         ):
             self._pace.has_prepared_join = True
             return outcome[0]
+        if self._with_sizes and isinstance(dialect, Postgresql):
+            raise _NoSizesError
         async with self._client.read_only(self._call) as connection:
             if self._joins:
                 statement, values = await dialect.join_keys(connection, query, keys, _NUMBER)
@@ -209,6 +241,15 @@ class Lookups:
                 statement, values = query.union(keys, _NUMBER)
             result = await dialect.run_statement(connection, statement, values, rows_max + 1)
             return await read_typed_rows(connection, result, dialect, rows_max=rows_max)
+
+
+def may_serve_several_callers(statement: Statement) -> bool:
+    """Return whether callers with equal parameters may get the same rows from one query."""
+    return (
+        statement.is_select
+        and bool(statement.placeholders)
+        and calls_only_known_functions(statement)
+    )
 
 
 def _of_same_types(keys: list[_Key]) -> list[_Key]:

@@ -122,15 +122,22 @@ async def prepare_ahead(
             )
 
 
+def calls_only_known_functions(statement: Statement) -> bool:
+    """Return whether a query has no function that may write, wait or draw a random value."""
+    return _HARMLESS.issuperset(_BEFORE_PARENTHESIS.findall(statement.text.code.lower()))
+
+
 async def read_joined(
     client: Sql,
     statement: Statement,
     keys: Sequence[Mapping[str, Any]],
     column: str,
     call: CallContext,
+    *,
+    with_sizes: bool = False,
 ) -> tuple[TypedRows | None, float] | None:
     """Run a query for many keys as `Dialect.join_keys` does, or return None to decline."""
-    query = _JoinedQuery(statement, {}, client.rows_max, with_sizes=False, keys=keys, column=column)
+    query = _JoinedQuery(statement, {}, client.rows_max, with_sizes, keys=keys, column=column)
     client.recent_calls.add(query.key)
     return await client.run_prepared(query, call) if statement.is_select else None
 
@@ -201,7 +208,7 @@ class _Query:
             parameters,
             names,
             types,
-            not _HARMLESS.issuperset(_BEFORE_PARENTHESIS.findall(self.statement.text.code.lower())),
+            not calls_only_known_functions(self.statement),
         )
 
     async def run(
@@ -264,7 +271,7 @@ class _JoinedQuery(_Query):
 
     @property
     def key(self) -> Hashable:
-        return self.statement.source, self.column
+        return self.statement.source, self.column, self.with_sizes
 
     @property
     def _parameter_rows(self) -> Sequence[Mapping[str, Any]]:

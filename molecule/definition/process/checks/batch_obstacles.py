@@ -98,6 +98,61 @@ def _request_problems(step: StepNode) -> _Problems:
         yield "may take long, which would hold up the other messages", _MOVE
 
 
+def of_shared_requests(
+    definition: ProcessDefinition, functions: Iterable[Function]
+) -> Iterator[Obstacle]:
+    """Yield the reasons why each request to a listener runs alone.
+
+    A request that its group does not finish starts again alone, so it must be safe to repeat from
+    its input: the process only reads, or its one operation overwrites or deletes a record.
+    """
+    steps, varying = definition.steps, _varying_functions(functions)
+    yield from _of_options(definition.options)
+    if definition.options.track:
+        yield Obstacle("`options.track`", "keeps a journal for each execution", "remove it")
+    operations = [step for step in steps if step.kind == "operation"]
+    for step in steps:
+        yield from _of_step(step, _sharing_problems(step, is_last=step is steps[-1]))
+        yield from _of_step(step, _expression_problems(step, varying))
+    for step in operations:
+        if step.effect is not Effect.PURE:
+            yield from _of_step(step, _write_problems(step))
+            yield from _of_step(step, _repeat_problems(step, definition, len(operations)))
+        elif not step.capabilities.reads_together:
+            yield Obstacle(f"step {step.path}", "needs a round trip for each request", _MOVE)
+
+
+def _sharing_problems(step: StepNode, *, is_last: bool) -> _Problems:
+    spec, declared = step.spec, step.capabilities
+    uses_state = spec.changes_state or spec.inside or any(state_usage.reads(step))
+    if uses_state or spec.waits or spec.may_block or step.undo or step.when_empty is not None:
+        yield "uses state, waits, or has an `undo` or `when_empty`", _MOVE
+    elif step.paths or step.members or step.is_block or not step.has_default_on_error:
+        yield "has paths or an `on_error`, which one request may take alone", _MOVE
+    elif step.kind == "operation":
+        if step.when is not None or step.verify or step.once_per or step.effect_key:
+            yield "has a `when`, a `verify` or a key", _MOVE
+    elif not declared.responds:
+        yield from _local_step_problems(step)
+        if not declared.is_quick or declared.ends_path:
+            yield "does more than compute", _MOVE
+    elif not is_last or step.component.fixed_status == 404:  # See `not_found.py`.
+        yield "may respond before the end of the process", "make it the last step"
+
+
+def _repeat_problems(step: StepNode, definition: ProcessDefinition, operations: int) -> _Problems:
+    order = definition.write_order
+    plan = order.writes.get(step.path)
+    if operations > 1:
+        yield "needs a checkpoint between it and another operation", _MOVE
+    if step.effect is not Effect.IDEMPOTENT or step.writes.kind is WriteKind.APPEND:
+        yield "may add a record twice", _MOVE
+    if plan is None or not plan.reapplies or plan.skips_written or step.is_over_http:
+        yield "cannot simply be sent again", _MOVE
+    elif plan.stores_versions or plan.is_opaque or plan.takes_list or order.allows_overlap:
+        yield "needs the cluster to compare its records with those of other requests", _MOVE
+
+
 def of_ordered_writes(top: Sequence[StepNode]) -> Iterator[Obstacle]:
     """Yield the reasons why the steps cannot share one transaction, in the order of messages.
 

@@ -70,7 +70,7 @@ def fails_alone(
         return False
     if node.capabilities.writes_jointly or (node.spec.per == "list" and not node.spec.by_row):
         return False
-    if node.reads_once and sequence.count > 1:
+    if run.reads_once(node) and sequence.count > 1:
         return False
     # A failed execution is compensated as a whole, and a volatile one is never repaired.
     if definition.has_undo or definition.options.durability == "volatile":

@@ -1,0 +1,1 @@
+"""Run the requests of several callers together, and give each its own outcome."""
