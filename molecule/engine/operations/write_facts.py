@@ -49,6 +49,7 @@ def describe(run: Run, frame: Effects, later: Document | None = None) -> WriteFa
         bool(run.dead_letter_count or run.caught_errors),
         bool(definition.write_order.scheduling_waits) or due_times.PROPERTY in document.properties,
         _event(run, document),
+        has_dead_letters=run.dead_letter_count > 0,
     )
 
 

@@ -310,6 +310,7 @@ class WriteFacts:
     """Whether a document of the request may have a due time."""
     event: Mapping[str, Any] | None = None
     """The `$trigger.record` of the execution's input."""
+    has_dead_letters: bool = False
 
 
 @dataclass(frozen=True, slots=True)

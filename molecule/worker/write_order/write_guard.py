@@ -111,7 +111,8 @@ class WriteGuard:
         count = _count(item)
         self._written += count
         is_long = self._written > _UNCONTESTED_MAX and not self._plans.has_messages
-        may_go_unlisted = is_long and count and not (self._has_failed or self._needs_claim())
+        needs_claim = self._needs_claim(plan, facts, opened)
+        may_go_unlisted = is_long and count and not (self._has_failed or needs_claim)
         if plan and may_go_unlisted and not plan.stores_versions:
             return await self._send_unlisted(plan, item, facts, opened)
         store = self._lists.store if item.write or item.joint else None
@@ -126,7 +127,7 @@ class WriteGuard:
             entry.lands_within_ms = landing_times.of_request(
                 self._plans, part.plan, item.timeout_ms
             )
-        if self._needs_claim() or any(part.plan.stores_versions for part in form.parts):
+        if self._needs_claim(plan, facts, opened) or any(part.plan.stores_versions for part in form.parts):
             event = await self._claim_and_send(form, entries, facts, opened)
         else:
             for entry in entries:
@@ -147,9 +148,14 @@ class WriteGuard:
     def _send(self, item: PerformRequest, opened: OpenedProcess) -> Coroutine[Any, Any, Event]:
         return item.perform() if isinstance(item, MemberRequest) else self._send_alone(item, opened)
 
-    def _needs_claim(self) -> bool:
+    def _needs_claim(
+        self, plan: OrderedWrite | None, facts: WriteFacts, opened: OpenedProcess
+    ) -> bool:
         is_unordered = self._plans.allows_overlap and not self._is_repeat
-        may_go_back = self._has_failed and not self._is_interleaved
+        # Unless a failed row can come back alone, the run that repeats it repeats this write too.
+        comes_back_alone = facts.has_dead_letters or opened.process.definition.retries_bodies
+        is_repeated_too = plan is not None and plan.reapplies and not comes_back_alone
+        may_go_back = self._has_failed and not (self._is_interleaved or is_repeated_too)
         return may_go_back or not (self._log.is_exclusive or is_unordered)
 
     async def _computed[T](self, work: Callable[[], T], *, is_small: bool) -> T:

@@ -53,7 +53,7 @@ async def test_independent_iterations_share_their_commits(targets, body):
     result = await run(targets, job)
     details = [one.detail for one in result.load.node.timeline if one.type == "foreach"]
     assert not any(details)
-    assert result.load.node.sequence <= (16 if body in ("fetched", "sent") else 8)
+    assert result.load.node.words <= (16 if body in ("fetched", "sent") else 8)
     assert len([one for one in result.load.node.timeline if one.type != "log"]) < 40
 
 
