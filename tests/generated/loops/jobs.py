@@ -38,6 +38,7 @@ def loop(id_, steps, **more):
     return step(id_, "foreach", steps=steps, **more)
 
 
+READ = step("read", "file.read", connection="files", path="rows", format="json_lines")
 FOUND = {"into": "found"}
 SHAPE = step("shape", "map", merge=True, to={"price": "$number(price)", "tag": "$random()"})
 ADD = step("add", "map", merge=True, to={"qty": "qty + (found.qty ? found.qty : 0)"})
@@ -194,11 +195,10 @@ class Job:
                 return one
             return one | {"batch": batch, "steps": list(map(chosen, one["steps"]))}
 
-        read = step("read", "file.read", connection="files", path="rows", format="json_lines")
         # Concurrent iterations have no order to compare with.
         concurrency = self.concurrency if batch == "auto" else 1
         each = loop("each", self.body, concurrency=concurrency)
-        return [read, *self.before, chosen(each), *self.after]
+        return [READ, *self.before, chosen(each), *self.after]
 
 
 def generate(name, seed):

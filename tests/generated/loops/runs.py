@@ -14,6 +14,7 @@ from tests.components import postgresql_server
 from tests.connectors import mariadb_server
 from tests.fakes.loads import Load
 from tests.generated.loops import jobs
+from tests.generated.operator.targets import repository
 
 
 @dataclass
@@ -51,12 +52,28 @@ class Targets:
             self.resources[key] = qty
         return web.json_response({"qty": int(qty)})
 
-    async def prepare(self, job, batch="auto", **options):
-        """Reset the targets, and return an execution that has not started."""
+    async def reset(self, job):
         for statement in jobs.RESET:
             await self.run_sql(statement)
-        self.resources, self.requests = {}, []
+        self.resources, self.requests, self.is_down = {}, [], lambda: False
         (self.folder / "rows").write_text("".join(f"{json.dumps(row)}\n" for row in job.rows))
+
+    async def tables(self):
+        return [list(map(tuple, (await self.run_sql(query))[0])) for query in jobs.QUERIES]
+
+    def repository(self, job, batch):
+        """Return the files of a job for a node."""
+        process = {"molecule": 2, "process": "job", "trigger": {"type": "manual"}}
+        connections = {
+            "files": ("file", {"root": str(self.folder)}),
+            "db": ("sql", yaml.safe_load(self.settings)),
+            "api": ("http", {"base_url": self.url}),
+        }
+        return repository([process | {"steps": job.steps(batch)}], connections)
+
+    async def prepare(self, job, batch="auto", **options):
+        """Reset the targets, and return an execution that has not started."""
+        await self.reset(job)
         connections = {
             "files": ("file", f"{{root: {self.folder}}}"),
             "db": ("sql", self.settings),
@@ -68,7 +85,6 @@ class Targets:
     async def result(self, load):
         """Run the execution to its end."""
         outcome = await load.outcome()
-        tables = [list(map(tuple, (await self.run_sql(query))[0])) for query in jobs.QUERIES]
         counts = Counter()
         for entry in load.node.timeline:
             counts[entry.step, "in"] += entry.documents_in
@@ -76,11 +92,11 @@ class Targets:
         _, *lines = json.loads(tally.unpack(load.node.ended.tally))
         return Result(
             outcome.state,
-            outcome.error,
+            outcome.error.partition("; the first failed")[0],
             tuple((one.id, one.value) for one in outcome.documents),
             sorted((one.id, *rest, one.value) for one, *rest in outcome.dead_letters),
             outcome.caught_errors,
-            tables,
+            await self.tables(),
             self.resources,
             {"timeline": +counts, **{facts[0]: _comparable(own) for facts, own in lines}},
             [one.detail for one in load.node.timeline if one.type == "log" and one.detail],

@@ -1,5 +1,6 @@
 """A batched `foreach` gives the results of one iteration at a time, with far fewer commits."""
 
+import itertools
 import os
 import random
 from dataclasses import replace
@@ -62,3 +63,55 @@ async def test_the_timeline_explains_why_a_loop_is_not_batched(targets, body):
     result = await run(targets, jobs.Job(jobs.BODIES[body], jobs.rows(random.Random(1), 6)))
     (entry,) = (one for one in result.load.node.timeline if one.step == "each")
     assert entry.detail.startswith("not batched, because ")
+
+
+@pytest.mark.parametrize("body", ["upsert", "lookup", "transaction", "sent"])
+async def test_a_loop_with_concurrency_is_batched_only_if_its_steps_share_requests(targets, body):
+    rows = [row | {"id": at} for at, row in enumerate(jobs.rows(random.Random(2), 60))]
+    job = jobs.Job(jobs.BODIES[body], rows, concurrency=3)
+    expected, result = await run(targets, job, "never"), await run(targets, job)
+    assert result == expected
+    assert (len(result.load.node.timeline) < 30) == (body != "sent")
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+@pytest.mark.parametrize("body", ["mapped", "lookup", "transaction", "nested"])
+async def test_a_checkpoint_of_single_iterations_continues_in_batches(targets, body, seed):
+    job = jobs.Job(jobs.BODIES[body], jobs.rows(random.Random(seed), 40, bad_share=0.05))
+    expected, load = await run(targets, job, "never"), await targets.prepare(job)
+    order = load.order
+
+    def before_upgrade():
+        sent = order()
+        sent.rules -= load.attempts == 1
+        return sent
+
+    load.order = before_upgrade
+    load.die_at(lambda _: load.attempts == 1 and load.node.sequence == 5 + seed)
+    await load.attempt()
+    assert b'"active":{"' in load.node.position
+    assert b"loop_batch" not in load.node.position
+    assert replace(await targets.result(load), counts=expected.counts) == expected
+    assert load.node.sequence < expected.load.node.sequence / 2 + seed
+
+
+@pytest.mark.parametrize("body", ["fetched", "sent"])
+async def test_requests_keep_their_order_when_the_api_is_briefly_down(targets, body):
+    job = jobs.Job(jobs.BODIES[body], jobs.rows(random.Random(3), 30, bad_share=0.1))
+    expected, requests = await run(targets, job, "never"), targets.requests
+    load, calls = await targets.prepare(job), itertools.count()
+    targets.is_down = lambda: next(calls) in (4, 11)
+    assert await targets.result(load) == expected
+    assert targets.requests == requests
+
+
+async def test_rows_are_claimed_once_a_dead_letter_could_replace_them(targets):
+    rows = [{"id": n, "qty": 4 if n == 5 else 1} for n in range(30)]
+    put = jobs.http("PUT", body={"id": "${id}"}, output="keep")
+    for body, claims in (([jobs.attempt([put], [jobs.NOTE])], 0), ([put], 24)):
+        load, kinds = await targets.prepare(jobs.Job(body, rows)), []
+        load.node.after = lambda message, kinds=kinds: kinds.extend(
+            one for one in message.word.commands if one.claim_writes.HasField("claim")
+        )
+        await targets.result(load)
+        assert len(kinds) == claims
