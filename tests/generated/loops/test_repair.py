@@ -49,14 +49,15 @@ async def test_a_repair_leaves_the_same_rows(targets, tmp_path, on_error, seed):
 async def test_a_request_with_a_key_is_sent_once_across_versions_and_crashes(targets, tmp_path):
     rng, rows = random.Random(1), [{"id": n % 20, "qty": 1} for n in range(30)]
     pay = jobs.http("POST", body={"id": "${id}"}, once_per={"payment": "id"}, output="keep")
-    doubts = []
+    doubts, crashes = [], []
 
     async def crash(_commands):
         if rng.random() < 0.2:
+            crashes.append(True)
             raise OwnerDied
 
     def was_performed(key):
-        doubts.append((len(node.started), key))
+        doubts.append(key)
         return f"/{rows[int(key.rpartition('.')[2])]['id']}/1" in targets.requests
 
     async with working_node(tmp_path) as node:
@@ -69,4 +70,4 @@ async def test_a_request_with_a_key_is_sent_once_across_versions_and_crashes(tar
             await node.settle()
             node.before_commit, node.was_performed = crash, was_performed
     assert sorted(targets.requests) == sorted(f"/{n}/1" for n in range(20))
-    assert 0 < len(doubts) == len(dict(doubts))
+    assert 0 < len(doubts) <= len(crashes)
