@@ -79,7 +79,7 @@ def start(
             outputs=passing,
             is_spread=is_spread,
         )
-        frame.started_at_ms = run.now_ms
+        frame.started_at_ms = frame.ended_at_ms = run.now_ms
         sequence.inner = frame
         start_iterations(run, frame)
     elif node.spec.per == "block:rounds":

@@ -425,6 +425,10 @@ class Foreach:
     """Set if the only active sequence runs several items."""
     batch_max: int = 0
     """The most items for the next batch, if one was discarded. Checkpoints do not keep it."""
+    pace: int = 1
+    """The number of items for a batch of single requests, given how long the last ones took."""
+    ended_at_ms: int = 0
+    """When the last item ended, or the loop started. Checkpoints keep neither this nor `pace`."""
 
     def __post_init__(self) -> None:
         self.steps = parent_steps(self.node) if self.is_spread else self.node.paths["steps"]

@@ -127,7 +127,9 @@ class WriteGuard:
             entry.lands_within_ms = landing_times.of_request(
                 self._plans, part.plan, item.timeout_ms
             )
-        if self._needs_claim(plan, facts, opened) or any(part.plan.stores_versions for part in form.parts):
+        if self._needs_claim(plan, facts, opened) or any(
+            part.plan.stores_versions for part in form.parts
+        ):
             event = await self._claim_and_send(form, entries, facts, opened)
         else:
             for entry in entries:

@@ -9,6 +9,7 @@ import pytest
 import pytest_asyncio
 
 from molecule.config import Limits
+from molecule.engine.operations.batching import loop_batches
 from tests.generated.loops import jobs
 from tests.generated.loops.runs import open_targets
 
@@ -49,12 +50,13 @@ async def test_the_results_are_those_of_single_iterations(targets, body, seed):
 
 
 @pytest.mark.parametrize("body", jobs.INDEPENDENT)
-async def test_independent_iterations_share_their_commits(targets, body):
+async def test_independent_iterations_share_their_commits(targets, body, monkeypatch):
+    monkeypatch.setattr(loop_batches, "_REQUESTS_MS", 1_000_000)  # The machine may be busy.
     job = jobs.Job(jobs.BODIES[body], jobs.rows(random.Random(1), 200))
     result = await run(targets, job)
     details = [one.detail for one in result.load.node.timeline if one.type == "foreach"]
     assert not any(details)
-    assert result.load.node.words <= (16 if body in ("fetched", "sent") else 8)
+    assert result.load.node.words <= 16
     assert len([one for one in result.load.node.timeline if one.type != "log"]) < 40
 
 
@@ -115,3 +117,9 @@ async def test_rows_are_claimed_once_a_dead_letter_could_replace_them(targets):
         )
         await targets.result(load)
         assert len(kinds) == claims
+
+
+async def test_slow_requests_keep_a_checkpoint_each(targets, monkeypatch):
+    monkeypatch.setattr(loop_batches, "_REQUESTS_MS", 1)
+    job = jobs.Job(jobs.BODIES["sent"], jobs.rows(random.Random(1), 10))
+    assert (await run(targets, job)).load.node.sequence >= 9

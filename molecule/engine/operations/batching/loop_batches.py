@@ -29,6 +29,8 @@ from molecule.model.effect import Effect
 
 _REQUESTS_MAX: Final = 100
 """If each document has its own request, this bounds how far a step runs ahead of the next."""
+_REQUESTS_MS: Final = 500
+"""The time that such a batch should take. A crash repeats it, and more would save little."""
 _ITERATIONS_MIN: Final = 4
 """A shorter loop would save less than the question about its tables costs."""
 _SHRINK: Final = 4
@@ -46,7 +48,7 @@ def next_count(run: Run, block: Foreach) -> int:
     if plan.is_tentative and (run.ledger.journal is not None or not is_bulk):
         return 1
     if not is_bulk:
-        return 1 if block.at_once > 1 else min(left, _REQUESTS_MAX, _short_list_max(run))
+        return 1 if block.at_once > 1 else min(left, block.pace, _short_list_max(run))
     return left if _keeps_batches(run, block) else min(left, _short_list_max(run))
 
 
@@ -63,11 +65,12 @@ def finish(run: Run, block: Foreach) -> int:
     """End the running batch or iteration, and return its number of iterations."""
     batch, block.batch = block.batch, None
     block.batch_max = min(2 * block.batch_max, block.items)
-    if batch is None:
-        return 1
-    for note in batch.notes:
+    count, spent_ms = batch.count if batch else 1, max(run.now_ms - block.ended_at_ms, 1)
+    block.pace = max(min(count * _REQUESTS_MS // spent_ms, _REQUESTS_MAX), 1)
+    block.ended_at_ms = run.now_ms
+    for note in batch.notes if batch else ():
         run.record_in_timeline(block.sequence, block.node, note)
-    return batch.count
+    return count
 
 
 def discard(run: Run, block: Foreach) -> None:
