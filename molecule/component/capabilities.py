@@ -186,6 +186,8 @@ class CoreCapabilities(Capabilities):
     """The step reads variables such as `$error` without an expression."""
     reads_together: bool = False
     """One request gives each of `CallContext.upcoming` the result that it would get alone."""
+    adapts_only_alone: bool = False
+    """With `CallContext.is_shared`, the operation refuses batches instead of changing columns."""
     is_quick: bool = False
     """The step only computes, usually quickly, and only the commit makes its output visible."""
     handles_files: bool = False

@@ -424,6 +424,8 @@ class CallContext:
     """True if the step's effect is `once`. A client must then resend nothing, not even a read."""
     checks_each_row: bool = field(default=False, kw_only=True)
     """True if no row of a batch may rely on a later one, as it could with a deferred constraint."""
+    is_shared: bool = field(default=False, kw_only=True)
+    """True if the documents are the requests of several callers."""
     is_pure: bool = field(default=False, kw_only=True)
     """True if the step's effect is `pure`, whichever method its request has."""
     is_known_not_done: bool = field(default=False, kw_only=True)

@@ -62,6 +62,34 @@ READS = {
             {"id": "reply", "type": "respond", "status": 201, "body": "${name} ${credit}"},
         ],
     ),
+    "decides": (
+        {},
+        [
+            {
+                "id": "check",
+                "type": "decision",
+                "if": "$trigger.path.id % 9 = 0",
+                "then": [
+                    {
+                        "id": "refuse",
+                        "type": "respond",
+                        "status": 422,
+                        "body": "not ${$trigger.path.id}",
+                    },
+                    {"id": "end", "type": "stop", "what": "path"},
+                ],
+            },
+            query(BY_ID),
+            {"id": "odd", "type": "log", "message": "odd ${id}", "when": "id % 2 = 1"},
+            {
+                "id": "judge",
+                "type": "decision",
+                "if": "id % 10 = 3",
+                "then": [{"id": "gone", "type": "respond", "status": 404, "body": "gone"}],
+                "else": [ECHO],
+            },
+        ],
+    ),
     "computes": ({}, [{"id": "echo", "type": "map", "to": {"id": "$trigger.path.id", **SEEN}}]),
 }
 
@@ -78,6 +106,29 @@ def webhook(table, **trigger):
     }
 
 
+def guide(table):
+    """Return a webhook that creates its table, tracks its key, deletes or upserts, and responds."""
+    target = {"connection": "db", "table": table, "match": ["id"]}
+    keep = [
+        {"id": "row", "type": "map", "partial": False, "to": {"id": "id", "total": "total"}},
+        {"id": "save", "type": "sql.upsert", "create": True, **target},
+    ]
+    return {
+        "trigger": {"type": "http.listen", "path": f"/{table}"},
+        "options": {"track": {table: "id"}},
+        "steps": [
+            {
+                "id": "choose",
+                "type": "decision",
+                "if": "deleted",
+                "then": [{"id": "drop", "type": "sql.delete", **target}],
+                "else": keep,
+            },
+            {"id": "reply", "type": "respond", "status": 201, "body": {"stored": "${id}"}},
+        ],
+    }
+
+
 def definitions():
     processes = {}
     for name, (trigger, steps) in READS.items():
@@ -85,11 +136,17 @@ def definitions():
             listen = {"type": "http.listen", "method": "GET", "parameters": {"id": "integer"}}
             processes[f"{name}-{durability}"] = {
                 "trigger": listen | trigger | {"path": f"/{name}-{durability}/{{id}}"},
-                "options": {"durability": durability},
+                "options": {"durability": durability}
+                | (
+                    {"track": {"customer": "id"}}
+                    if (name, durability) == ("echo", "durable")
+                    else {}
+                ),
                 "steps": steps,
             }
     for table in ("together", "alone"):
         processes[table] = webhook(table, path=f"/{table}")
+        processes[f"guide-{table}"] = guide(f"guide_{table}")
     processes["accepted"] = webhook("together", path="/accepted", reply="accepted", dedup="event")
     header = {"molecule": 2, "owner": "tests@example.com"}
     return {name: json.dumps(header | {"process": name} | one) for name, one in processes.items()}
@@ -157,6 +214,7 @@ class Lab:
         balance = json.dumps(await self.read(execution, "/balance"))
         return (
             [view[name] for name in ("state", "error_code", "step", "actor", "attempts")],
+            list(view["track"].values()),
             [(one["step"], one["documents_in"], one["documents_out"]) for one in steps],
             [one["detail"] for one in steps if one["type"] == "log"],
             re.sub(rf'{execution}|together|alone|_ms": \d+', "", balance),
@@ -258,6 +316,36 @@ async def test_each_webhook_has_the_record_that_it_has_alone(lab):
     for one, other in zip(together, alone, strict=True):
         assert await lab.record(one.execution) == await lab.record(other.execution)
     assert any([await lab.was_shared(one.execution) for one in together])
+
+
+async def test_a_tracked_webhook_that_creates_and_widens_its_table(lab):
+    totals = [n if n < 50 else n + 0.5 for n in range(90)]
+    bodies = [
+        {"id": n, "total": total, "version": n, "deleted": False} for n, total in enumerate(totals)
+    ]
+    later = [one | {"deleted": one["id"] % 3 == 0, "total": 1} for one in bodies[:45]]
+    responses, found = {}, {}
+    for table, callers in (("guide_together", CALLERS), ("guide_alone", 1)):
+        responses[table] = [
+            one
+            for part in (bodies, later)
+            for one in await lab.send_all(posts(table, part), callers)
+        ]
+        searches = [
+            await lab.site.send("GET", lab.node, "/records", **{f"track.{table}": str(n)})
+            for n in (3, 20, 40, 80)
+        ]
+        found[table] = re.sub(
+            r'together|alone|"e[0-9a-z]{10,}"|_ms": \d+|"[0-9a-f]{64}"', "", json.dumps(searches)
+        )
+    together, alone = responses.values()
+    assert together == alone
+    assert await lab.rows("guide_together") == await lab.rows("guide_alone")
+    assert "delivered" in found["guide_alone"]
+    assert found["guide_together"] == found["guide_alone"]
+    for one, other in zip(together[::5], alone[::5], strict=True):
+        assert await lab.record(one.execution) == await lab.record(other.execution)
+    assert any([await lab.was_shared(one.execution) for one in together[-30:]])
 
 
 async def test_the_balances_of_late_events_add_up(lab):

@@ -232,7 +232,7 @@ class TableWriteOperation(WriteOperation):
     """Inserts the rows of `values`, or upserts them if the step has `match`."""
 
     session_state = "generates"
-    writes_in_order = batches_lists = True
+    writes_in_order = batches_lists = adapts_only_alone = True
 
     def __init__(self, config: Config, source: RowSource) -> None:
         super().__init__(config, TargetTable.of(config, source.match, source.version))

@@ -196,7 +196,7 @@ class Entry:
         self, heading: Heading, parent: str, span: list[int], lists: Any, keys: bytes
     ) -> None:
         self.heading, self.parent, self.span = heading, parent, span
-        self._stored, self._keys = lists, keys
+        self._stored, self.keys = lists, keys
 
     @cached_property
     def _lists(self) -> Any:
@@ -235,7 +235,7 @@ class Entry:
 
     def with_key(self, digest: bytes) -> list[str]:
         """Return the ids that have this key."""
-        return [self.ids[offset // DIGEST_BYTES] for offset in _offsets(self._keys, digest)]
+        return [self.ids[offset // DIGEST_BYTES] for offset in _offsets(self.keys, digest)]
 
 
 def entries(content: bytes) -> Iterator[Entry]:

@@ -419,6 +419,8 @@ class PerformRequest:
     block: BlockInput | None = None
     following: tuple[tuple[Request, EffectKey], ...] = ()
     """The independent reads of the next documents, which the shell may send before their turn."""
+    is_shared: bool = field(default=False, kw_only=True)
+    """See `CallContext.is_shared`."""
     table_questions: tuple[tuple[str, tuple[TableUse, ...]], ...] = ()
     """The loops for which the shell runs the step's `check_tables` if the request succeeds."""
 

@@ -155,6 +155,8 @@ class Speculator:
             completed.environment_digest, completed.started_at_ms = digest, reply.shared_at_ms
             completed.end.CopyFrom(result.end)
             (submission := completed.submission).CopyFrom(submissions[at])
+            if version.tracked:
+                submission.track.update(result.track)
             if converted := result.input:
                 submission.input.inline = converted
             submission.hint.node, submission.hint.incarnation = (

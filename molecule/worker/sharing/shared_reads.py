@@ -32,13 +32,16 @@ async def _run(request: w.WorkerRequest, services: Services) -> w.WorkerReply:
     if not may_share(opened):
         return reply
     process, is_checked = opened.process, request.is_listener_request
+    is_stamped = is_checked or process.definition.options.track is not None
     admitted: list[tuple[w.SharedResult, Document]] = []
     for one in request.shared.requests:
         result = reply.shared.add()
         if services.metrics.is_traced(one.execution, one.trace):
             continue
         sent = payload.decode_documents(one.input)
-        document = _admitted(process, sent[0]) if is_checked else sent[0]
+        document = (
+            _admitted(process, sent[0], result, converts=is_checked) if is_stamped else sent[0]
+        )
         if document is None or len(sent) > 1:
             continue
         if document is not sent[0] and not order.is_volatile:
@@ -61,13 +64,17 @@ async def _run(request: w.WorkerRequest, services: Services) -> w.WorkerReply:
     return reply
 
 
-def _admitted(process: RunnableProcess, document: Document) -> Document | None:
+def _admitted(
+    process: RunnableProcess, document: Document, result: w.SharedResult, *, converts: bool
+) -> Document | None:
     """Return a request with its declared types, or None if it is refused or has a key."""
     api = process.definition.trigger.api
     try:
-        if api is not None and api.declares_request:
+        if converts and api is not None and api.declares_request:
             document = api.read_request(document)
         keys = process.stamper.stamp([document], now_ms=time.time_ns() // 1_000_000)
     except MoleculeError:
         return None
+    if keys.track:
+        result.track.update(keys.track)
     return None if keys.idempotency_key or keys.concurrency_key else document

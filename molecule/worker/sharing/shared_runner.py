@@ -1,7 +1,5 @@
 """Run several requests as one list with the normal runner, which reports nothing to the node.
 
-Request number n enters as the document `n`, and everything that descends from it is its own.
-
 Invariant: a request is finished only if it had no error. Any other request gets no outcome, and
 runs again alone.
 """
@@ -11,7 +9,10 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final, override
 
+from molecule.component.batches.contract import NO_BATCHES
+from molecule.data.record_journal.journal import JournalPart
 from molecule.definition.resources.build_results import RunnableProcess
+from molecule.engine.flow.completeness import not_found
 from molecule.engine.interpreter import Interpreter
 from molecule.engine.protocol.events import (
     Committed,
@@ -29,9 +30,12 @@ from molecule.model.naming.ids import DocumentId
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.attempts.runner import ExecutionRunner, Services
+from molecule.worker.node_client import journal_encoding
 from molecule.worker.node_client.kernel_lease import Fenced
 from molecule.worker.runtime.opened_process import OpenedProcess
-from molecule.worker.sharing.request_outcomes import Outcome, RequestOutcomes, request_of
+from molecule.worker.sharing import shared_journal
+from molecule.worker.sharing.document_ids import request_of
+from molecule.worker.sharing.request_outcomes import Outcome, RequestOutcomes
 from molecule.worker.sharing.shared_writes import SharedWrites
 from molecule.worker.spilling.spill import SpilledBytes
 from molecule.worker.write_order.write_guard import WriteGuard
@@ -54,6 +58,12 @@ def may_share(opened: OpenedProcess) -> bool:
     return definition.batching.shares_requests and not (process.hold or is_sampled)
 
 
+def _is_refusal(event: Event) -> bool:
+    """Return whether the engine can find the documents that a target has refused."""
+    failure = event.failure if isinstance(event, RequestFailed) else None
+    return failure is not None and failure.error_class in _REFUSALS and failure.code != NO_BATCHES
+
+
 class SharedRunner(ExecutionRunner):
     """Runs a group once. Raising `Fenced` abandons the run."""
 
@@ -73,6 +83,7 @@ class SharedRunner(ExecutionRunner):
         self._process = process
         self._writes, self._outcomes = writes, RequestOutcomes(len(requests))
         self._notes: list[StepNote] = []
+        self._journal: list[JournalPart] = []
         self._end: Finish | None = None
 
     async def run_within(self, limit_ms: int) -> list[Outcome | None]:
@@ -84,12 +95,33 @@ class SharedRunner(ExecutionRunner):
             return []
         finally:
             self.stop()
-        if self._end is None:
+        try:
+            return [] if self._end is None else self._divide(self._end)
+        except Fenced:
             return []
-        client, limits = self._assignment, self._services.limits
-        outcomes = self._outcomes.divide(
-            self._end, self._notes, client.sent.take(), client.sanitize
+
+    def _divide(self, finish: Finish) -> list[Outcome | None]:
+        client, limits, definition = (
+            self._assignment,
+            self._services.limits,
+            self._process.definition,
         )
+        journals = (
+            shared_journal.divide(self._journal, definition, len(self._inputs))
+            if self._journal
+            else []
+        )
+        self._outcomes.failed.update(number for number, own in enumerate(journals) if own is None)
+        outcomes = self._outcomes.divide(
+            finish.tally,
+            self._notes,
+            client.sent.take(),
+            client.sanitize,
+            answers_not_found=not_found.may_answer(definition),
+        )
+        for outcome, own in zip(outcomes, journals, strict=False):
+            if outcome and own:
+                outcome.end.journal.extend(journal_encoding.inline(own, limits))
         return [one if one and one.complete(self._process, limits) else None for one in outcomes]
 
     @override
@@ -106,10 +138,9 @@ class SharedRunner(ExecutionRunner):
         send = self._send
 
         async def send_once(item: PerformRequest, opened: OpenedProcess) -> Event:
-            event = await send(item, opened)
+            event = await send(replace(item, is_shared=True), opened)
             # Each request has retries and waits of its own, which it uses when it runs alone.
-            is_refused = isinstance(event, RequestFailed) and event.failure.error_class in _REFUSALS
-            if not (is_refused or isinstance(event, RequestPerformed)):
+            if not (isinstance(event, RequestPerformed) or _is_refusal(event)):
                 raise Fenced
             return event
 
@@ -124,20 +155,17 @@ class SharedRunner(ExecutionRunner):
     @override
     async def _run_step(self, item: RunStep) -> Event:
         event = await super()._run_step(item)
-        if not isinstance(event, StepRan) or not (event.answers or event.notes):
+        if not isinstance(event, StepRan):
             return event
-        if len(item.contexts) != len(item.documents):
-            raise Fenced
-        for document, context in zip(item.documents, item.contexts, strict=True):
-            self._outcomes.add_step_output(request_of(document.id), item.step.path, context)
-        return replace(event, notes=(), answers=())
+        has_output = bool(event.answers or event.notes)
+        self._outcomes.step_ran(item, has_output=has_output)
+        return replace(event, notes=(), answers=()) if has_output else event
 
     @override
     async def _commit(self, item: Commit, batches: list[SpilledBytes]) -> Event:
         if item.intents or item.quoted or batches:
             raise Fenced
-        self._notes += item.steps
-        self._outcomes.failed.update(request_of(one.document.id) for one in item.dead_letters)
+        self._collect(item)
         return Committed(item.number, self._now_ms())
 
     @override
@@ -145,8 +173,7 @@ class SharedRunner(ExecutionRunner):
         has_only_bad_records = item.failure is not None and item.failure.code == "max_failed"
         if item.quoted or not (item.state is ExecutionState.COMPLETED or has_only_bad_records):
             return
-        self._notes += item.steps
-        self._outcomes.failed.update(request_of(one.document.id) for one in item.dead_letters)
+        self._collect(item)
         self._end = item
         # A failed request is counted when it runs alone.
         documents = tuple(self._outcomes.results)
@@ -156,3 +183,8 @@ class SharedRunner(ExecutionRunner):
     @override
     async def _abort(self, code: str, message: str) -> None:
         """Leave the error for the requests to meet alone."""
+
+    def _collect(self, item: Commit | Finish) -> None:
+        self._journal += item.journal
+        self._notes += item.steps
+        self._outcomes.failed.update(request_of(one.document.id) for one in item.dead_letters)

@@ -9,8 +9,11 @@ import orjson
 
 from molecule.model.records import tally
 
-type Counts = tuple[tuple[int, int, int], ...]
-"""For each step, the documents that came in, that went out, and that came in and had no output."""
+type StepCounts = tuple[int, int, int, int]
+"""A request's documents that entered a step, that left it, that had no output, and that its `when`
+selected.
+"""
+type Counts = tuple[StepCounts, ...]
 
 
 class SharedTally:
@@ -46,7 +49,7 @@ class SharedTally:
     def _pack(self, requests: Sequence[Counts]) -> bytes:
         lines = []
         for at, facts, totals in self._steps if requests else ():
-            received, output, empty = map(sum, zip(*(one[at] for one in requests), strict=True))
+            received, output, empty, _ = map(sum, zip(*(one[at] for one in requests), strict=True))
             known = _known_counts(totals, received, output) | {"empty": empty}
             # Any other count describes the input, such as a field that every document lacks.
             everyone = sum(one[at][0] for one in self._each)

@@ -15,7 +15,7 @@ from molecule.wire.v1.write_log_pb2 import (
 )
 from molecule.worker.node_client.assignment_client import NodeCalls
 from molecule.worker.node_client.kernel_lease import Fenced
-from molecule.worker.sharing.request_outcomes import id_alone, request_of
+from molecule.worker.sharing.document_ids import id_alone, request_of
 from molecule.worker.write_order import write_entries
 from molecule.worker.write_order.log_client import NewerEntries, WriteLogClient
 

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from molecule.component.batches.contract import refuse_rows, refused_rows
+from molecule.component.batches.contract import refuse_batches, refuse_rows, refused_rows
 from molecule.component.config import Config
 from molecule.component.contract import CallContext
 from molecule.component.mappings.empty_fields import with_all_columns
@@ -125,6 +125,10 @@ class TargetTable:
                     return
                 # Nothing is committed, so a lost connection cannot leave the outcome unknown.
                 await connection.rollback()
+            if call.is_shared:
+                raise refuse_batches(
+                    "the rows of one caller must not choose the columns of another"
+                )
             notes = await self._change(client, call, rows, plan)
             async with client.write_transaction(call) as connection:
                 plan = await self._plan(client, connection, call, Rows(0))

@@ -18,6 +18,7 @@ from molecule.definition.process.model import (
     ProcessDefinition,
     StepNode,
     TriggerNode,
+    WriteOrder,
 )
 from molecule.expression.custom_function import Function
 from molecule.expression.tokenizer import tokenize
@@ -104,53 +105,75 @@ def of_shared_requests(
     """Yield the reasons why each request to a listener runs alone.
 
     A request that its group does not finish starts again alone, so it must be safe to repeat from
-    its input: the process only reads, or its one operation overwrites or deletes a record.
+    its input: it only reads, or its one operation overwrites or deletes a record.
     """
-    steps, varying = definition.steps, _varying_functions(functions)
+    steps, varying = list(step_roles.nested(definition.steps)), _varying_functions(functions)
     yield from _of_options(definition.options)
-    if definition.options.track:
-        yield Obstacle("`options.track`", "keeps a journal for each execution", "remove it")
-    operations = [step for step in steps if step.kind == "operation"]
+    writes = [step for step in steps if step.effect is not Effect.PURE]
     for step in steps:
-        yield from _of_step(step, _sharing_problems(step, is_last=step is steps[-1]))
+        yield from _of_step(step, _sharing_problems(step))
         yield from _of_step(step, _expression_problems(step, varying))
-    for step in operations:
-        if step.effect is not Effect.PURE:
-            yield from _of_step(step, _write_problems(step))
-            yield from _of_step(step, _repeat_problems(step, definition, len(operations)))
-        elif not step.capabilities.reads_together:
-            yield Obstacle(f"step {step.path}", "needs a round trip for each request", _MOVE)
+        if step.capabilities.responds and any(
+            one.effect is not Effect.PURE for one in _following(definition.steps, step)
+        ):
+            yield Obstacle(f"step {step.path}", "responds before a write", "move it to the end")
+    for step in writes:
+        yield from _of_step(step, _write_problems(step, is_shared=True))
+        yield from _of_step(step, _repeat_problems(step, definition.write_order))
+    if writes and _operations_max(definition.steps) > 1:
+        yield Obstacle(f"step {writes[0].path}", "needs a checkpoint before or after it", _MOVE)
 
 
-def _sharing_problems(step: StepNode, *, is_last: bool) -> _Problems:
+def _sharing_problems(step: StepNode) -> _Problems:
     spec, declared = step.spec, step.capabilities
     uses_state = spec.changes_state or spec.inside or any(state_usage.reads(step))
     if uses_state or spec.waits or spec.may_block or step.undo or step.when_empty is not None:
         yield "uses state, waits, or has an `undo` or `when_empty`", _MOVE
-    elif step.paths or step.members or step.is_block or not step.has_default_on_error:
-        yield "has paths or an `on_error`, which one request may take alone", _MOVE
+    elif (
+        spec.per.startswith("block")
+        or spec.catch_path
+        or step.members
+        or not step.has_default_on_error
+    ):
+        yield "repeats its steps or handles errors", _MOVE
     elif step.kind == "operation":
-        if step.when is not None or step.verify or step.once_per or step.effect_key:
+        if step.when is not None or step.verify or step.once_per or step.effect_key or step.paths:
             yield "has a `when`, a `verify` or a key", _MOVE
+        if step.effect is Effect.PURE and not declared.reads_together:
+            yield "needs a round trip for each request", _MOVE
     elif not declared.responds:
         yield from _local_step_problems(step)
-        if not declared.is_quick or declared.ends_path:
+        if not declared.is_quick:
             yield "does more than compute", _MOVE
-    elif not is_last or step.component.fixed_status == 404:  # See `not_found.py`.
-        yield "may respond before the end of the process", "make it the last step"
 
 
-def _repeat_problems(step: StepNode, definition: ProcessDefinition, operations: int) -> _Problems:
-    order = definition.write_order
+def _repeat_problems(step: StepNode, order: WriteOrder) -> _Problems:
     plan = order.writes.get(step.path)
-    if operations > 1:
-        yield "needs a checkpoint between it and another operation", _MOVE
     if step.effect is not Effect.IDEMPOTENT or step.writes.kind is WriteKind.APPEND:
         yield "may add a record twice", _MOVE
     if plan is None or not plan.reapplies or plan.skips_written or step.is_over_http:
         yield "cannot simply be sent again", _MOVE
     elif plan.stores_versions or plan.is_opaque or plan.takes_list or order.allows_overlap:
         yield "needs the cluster to compare its records with those of other requests", _MOVE
+
+
+def _operations_max(steps: Sequence[StepNode]) -> int:
+    """Return the most operations that a document can meet, if it takes one path of each step."""
+    return sum(
+        (step.kind == "operation") + max(map(_operations_max, step.paths.values()), default=0)
+        for step in steps
+    )
+
+
+def _following(steps: Sequence[StepNode], first: StepNode) -> Iterator[StepNode]:
+    """Yield the steps that a document can reach after `first`, unless its path is ended."""
+    at = next(at for at, step in enumerate(steps) if any(one is first for one in step.all_steps()))
+    for path in steps[at].paths.values():
+        if any(one is first for one in step_roles.nested(path)):
+            yield from _following(path, first)
+            if path[-1].capabilities.ends_path and path[-1].when is None:
+                return
+    yield from step_roles.nested(steps[at + 1 :])
 
 
 def of_ordered_writes(top: Sequence[StepNode]) -> Iterator[Obstacle]:
@@ -254,7 +277,7 @@ def _catch_problems(step: StepNode) -> _Problems:
         yield "would send the whole batch to its `catch`", "remove `each: false`"
 
 
-def _write_problems(step: StepNode) -> _Problems:
+def _write_problems(step: StepNode, *, is_shared: bool = False) -> _Problems:
     declared = step.capabilities
     if step.output.mode is not OutputMode.KEEP:
         yield "outputs the response to each message", "set `output: keep`"
@@ -264,7 +287,7 @@ def _write_problems(step: StepNode) -> _Problems:
         yield "does not declare that it can safely repeat a batch after a failover", _ACCEPT
     if step.writes.kind not in _BY_RECORD:
         yield "does not declare what it writes", "set its `write_kind`"
-    if declared.adapts_target:
+    if declared.adapts_target and not (is_shared and declared.adapts_only_alone):
         yield "chooses column types from all rows of a batch", f"create the table, or {_ACCEPT}"
 
 

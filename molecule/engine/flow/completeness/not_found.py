@@ -6,7 +6,7 @@ Invariant: no other skipped step runs, because the conditions around them expect
 from molecule.component.contract import StepContext
 from molecule.component.http_response import Answer
 from molecule.definition.analysis import step_roles
-from molecule.definition.process.model import OutputMode, StepNode
+from molecule.definition.process.model import OutputMode, ProcessDefinition, StepNode
 from molecule.engine.flow import step_contexts
 from molecule.engine.state.frames import Sequence
 from molecule.engine.state.run_state import Run
@@ -26,6 +26,11 @@ def answer(run: Run, sequence: Sequence) -> None:
     if result == "list" or (result == "one" and not has_content):
         return  # The listener has its own response for an empty result.
     run.answer(_own_answer(run, sequence, respond) or Answer(404, (), b""))
+
+
+def may_answer(definition: ProcessDefinition) -> bool:
+    """Return whether the process has such a step."""
+    return any(map(_is_not_found, definition.all_steps()))
 
 
 def _own_answer(run: Run, sequence: Sequence, respond: StepNode) -> Answer | None:
