@@ -34,7 +34,6 @@ A command uses this index to import only the components that a repository names.
 `./dev docs` generates this file. Do not edit it.
 """
 
-# ruff: noqa: E501
 # fmt: off
 from typing import Final
 '''

@@ -5,6 +5,7 @@ none of them.
 """
 
 import contextlib
+import gc
 import io
 import os
 import sys
@@ -23,8 +24,8 @@ from molecule.cli.client.failures import ExitCode, Failure, from_context_error, 
 from molecule.client.errors import ContextError
 from molecule.model import error_text
 from molecule.model.errors import MoleculeError
-from molecule.support import quick_start
 
+_GC_THRESHOLD_OBJECTS: Final = 1_000_000
 _FORMAT_FLAGS: Final = ("--json", "--yaml")
 """Flags that users often try instead of `-o json` or `-o yaml`."""
 # The help text here replaces a command's docstring in `--help`. Lists show its first paragraph.
@@ -352,8 +353,10 @@ def main(tokens: Sequence[str] | None = None) -> int:
     """Run one command and return its exit code, without raising or printing a traceback."""
     _ensure_streams()
     if tokens is None:
-        with quick_start.whole_program():
-            code = _run(sys.argv[1:])
+        # Most of a command's objects belong to modules, so a collection would find little garbage.
+        gc.set_threshold(_GC_THRESHOLD_OBJECTS)
+        code = _run(sys.argv[1:])
+        gc.freeze()  # Python also collects when it exits.
     else:
         code = _run(list(tokens))
     # Flush now, because Python overrides the exit code if its own final flush fails.

@@ -1,28 +1,26 @@
 """Read a test request as JSON from standard input, and write the report to standard output."""
 
-# First, to keep unneeded modules from loading.
+# First, to keep unneeded modules from loading and to defer garbage collection.
 from molecule.telemetry import startup_tuning  # noqa: F401
 
 # isort: split
 import asyncio
 import base64
 import contextlib
+import gc
 import sys
 from dataclasses import asdict
 
 import orjson
 
-from molecule.support import quick_start
+from molecule.component.registry import discover_lazily
+from molecule.config import Limits
+from molecule.model.codec import lossless_json
+from molecule.rehearsal import suite
 
 
 def main() -> int:
     """Run the request `{files: {path: base64}, only, crash_everywhere}` and print its report."""
-    # These are imported late, so that `quick_start` applies to them.
-    from molecule.component.registry import discover_lazily
-    from molecule.model.codec import lossless_json
-    from molecule.model.settings.limits import Limits
-    from molecule.rehearsal import suite
-
     request = orjson.loads(sys.stdin.buffer.read())
     files = {path: base64.b64decode(content) for path, content in request["files"].items()}
     # A log line or a plug-in's `print` would corrupt the report.
@@ -37,10 +35,9 @@ def main() -> int:
             )
         )
     sys.stdout.buffer.write(lossless_json.dumps(asdict(report)))
+    gc.freeze()  # Python would otherwise search every module for garbage while it exits.
     return 0
 
 
 if __name__ == "__main__":
-    with quick_start.whole_program():
-        code = main()
-    sys.exit(code)
+    sys.exit(main())
