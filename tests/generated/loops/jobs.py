@@ -1,7 +1,7 @@
 """Generate a job with a `foreach`, its tables, and rows of which some fail or share a key."""
 
 import random
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 
 def step(id_, type_, **settings):
@@ -106,10 +106,12 @@ DEPENDENT = {
     ],
     "total": [LINES, TOTAL | {"id": "sum"}],
 }
-BODIES = INDEPENDENT | DEPENDENT
+UNREPEATABLE = {"unique": [upsert(table="ranked")], "counted": [upsert(table="counted")]}
+"""The independent bodies whose writes the database may judge differently after a crash."""
+BODIES = INDEPENDENT | DEPENDENT | UNREPEATABLE
 
 _COLUMNS = "id integer PRIMARY KEY, qty integer CHECK (qty >= 0), ref integer"
-PLAIN_TABLES = ("children", "items", "other", "known", "counted", "tree")
+PLAIN_TABLES = ("children", "items", "other", "known", "counted", "tree", "ranked")
 QUERIES = (
     *(f"SELECT id, qty, ref FROM {table} ORDER BY id" for table in PLAIN_TABLES),
     (
@@ -136,6 +138,7 @@ def schema(database):
     """Return the statements that create the tables."""
     return [
         *(f"CREATE TABLE {table} ({_COLUMNS})" for table in ("items", "other", "known", "counted")),
+        f"CREATE TABLE ranked ({_COLUMNS} UNIQUE)",
         f"CREATE TABLE tree ({_COLUMNS}, FOREIGN KEY (ref) REFERENCES tree (id))",
         f"CREATE TABLE children ({_COLUMNS}, FOREIGN KEY (ref) REFERENCES items (id))",
         (
@@ -186,6 +189,7 @@ class Job:
     before: tuple = ()
     after: tuple = ()
     concurrency: int = 1
+    read: dict = field(default_factory=READ.copy)
 
     def steps(self, batch):
         """Return the steps with this `batch` setting on every loop."""
@@ -198,7 +202,7 @@ class Job:
         # Concurrent iterations have no order to compare with.
         concurrency = self.concurrency if batch == "auto" else 1
         each = loop("each", self.body, concurrency=concurrency)
-        return [READ, *self.before, chosen(each), *self.after]
+        return [self.read, *self.before, chosen(each), *self.after]
 
 
 def generate(name, seed):

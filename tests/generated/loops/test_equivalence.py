@@ -123,3 +123,14 @@ async def test_slow_requests_keep_a_checkpoint_each(targets, monkeypatch):
     monkeypatch.setattr(loop_batches, "_REQUESTS_MS", 1)
     job = jobs.Job(jobs.BODIES["sent"], jobs.rows(random.Random(1), 10))
     assert (await run(targets, job)).load.node.sequence >= 9
+
+
+async def test_the_records_of_a_streamed_file_are_batched(targets):
+    job = jobs.Job(jobs.BODIES["mapped"], jobs.rows(random.Random(4), 150, bad_share=0.02))
+    job.read = jobs.step(
+        "read", "file.read", connection="files", path="rows", large=True, format="bytes"
+    )
+    job.before = (jobs.step("records", "split", format="json_lines"),)
+    expected, result = await run(targets, job, "never"), await run(targets, job)
+    assert result == expected
+    assert result.load.node.sequence < 10
