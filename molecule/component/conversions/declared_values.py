@@ -10,9 +10,11 @@ from collections.abc import Callable, Mapping, Sequence
 from datetime import UTC, datetime
 from decimal import Decimal
 from functools import partial
+from types import NoneType
 from typing import Any, Final
 
 from molecule.component.conversions.exact_numbers import decimal_of, document_value
+from molecule.component.conversions.record_columns import column
 from molecule.model.types.field_types import is_decimal, item_type, unnest
 from molecule.model.types.typed_values import unwrapped
 
@@ -107,6 +109,13 @@ _READ: Final[Mapping[str, Callable[[Any], Any]]] = {
     "number": _number,
     "string": quoted_number,
 }
+_KEPT_CLASSES: Final[Mapping[Callable[[Any], Any], set[type]]] = {
+    _boolean: {NoneType, bool},
+    _integer: {NoneType, int},
+    _number: {NoneType, int, float},
+    quoted_number: {NoneType, str},
+}
+"""For each of these conversions, the classes whose values it never changes."""
 _SENT: Final = {**_READ, "date": _date}
 
 
@@ -134,6 +143,14 @@ class DeclaredValues:
         for path, convert, empty in self._read:
             record = _converted(record, path, convert, empty)
         return self.decoded(record)
+
+    def read_all(self, records: Sequence[Any]) -> Sequence[Any]:
+        """Apply `read` to each record, skipping the fields that have their type in all of them."""
+        for path, convert, empty in self._read:
+            values = column(records, path)
+            if values is None or not _KEPT_CLASSES[convert].issuperset(map(type, values)):
+                records = [_converted(one, path, convert, empty) for one in records]
+        return list(map(self.decoded, records)) if self._codecs else records
 
     def written(self, values: Any) -> Any:
         """Return the values of a write, a search or an operation in the application's forms."""

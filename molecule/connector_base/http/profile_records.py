@@ -9,6 +9,7 @@ from molecule.component.config import Config
 from molecule.component.contract import Reply, Request
 from molecule.component.conversions.declared_values import DeclaredValues, TypedDecimals
 from molecule.component.conversions.filter_values import is_empty
+from molecule.component.conversions.record_columns import column
 from molecule.component.imported_api import RECORD, ApiOperation, Declared
 from molecule.component.spec import Field
 from molecule.connector_base.http import incremental
@@ -216,11 +217,16 @@ class RecordFields:
 
         If only the `selected` fields were asked for, the absence of another one says nothing.
         """
-        record = self._types.read(record)
+        return self._read_page((record,), selected)[0]
+
+    def _read_page(self, records: Sequence[Any], selected: Collection[str] | None) -> Sequence[Any]:
+        records = self._types.read_all(records)
         for path, empty in self._shown:
-            is_read = selected is None or any(name in selected for name in path)
-            record = _read(record, path, empty, is_read=is_read)
-        return record
+            values = column(records, path, _UNDECLARED)
+            if values is None or _UNDECLARED in values or empty in values:
+                is_read = selected is None or any(name in selected for name in path)
+                records = [_read(one, path, empty, is_read=is_read) for one in records]
+        return records
 
     def read_all(
         self, reply: Reply, request: Request | None = None, selected: Collection[str] | None = None
@@ -232,14 +238,14 @@ class RecordFields:
         """
         if not self._empty:
             return reply
-        records = tuple(self.read(record, selected) for record in reply.values)
+        records = tuple(self._read_page(reply.values, selected))
         untyped = list(request.body.get(_UNTYPED, ())) if request else []
         declared = nest(reply.types)
         for name, family in self._families.items():
             if name in untyped:
                 continue
             path = name.split(".")
-            if all(_fits(record, path, family) for record in records):
+            if _all_fit(records, path, family):
                 declared = completed(_nested(path, family.value), declared)
             else:
                 untyped.append(name)
@@ -279,6 +285,15 @@ def counted(reply: Reply) -> Reply:
     return Reply((result,), reply.detail, types=types)
 
 
+def _all_fit(records: Sequence[Any], path: Sequence[str], family: Family) -> bool:
+    values = column(records, path)
+    if values is None:
+        return all(_fits(record, path, family) for record in records)
+    if family is Family.TEXT:  # Every string has this form.
+        values = [one for one in values if type(one) is not str]
+    return all(_fits(one, (), family) for one in values if one is not None)
+
+
 def _fits(value: Any, path: Sequence[str], family: Family) -> bool:
     for at, name in enumerate(path):
         if isinstance(value, list):
@@ -300,7 +315,7 @@ def _nested(path: Sequence[str], declared: str) -> str:
 
 
 def _read(holder: Any, path: Sequence[str], empty: Any, *, is_read: bool) -> Any:
-    if not isinstance(holder, Mapping):
+    if type(holder) is not dict and not isinstance(holder, Mapping):
         return holder
     whole = ".".join(path)
     name, *rest = (whole,) if whole in holder else path  # A name may contain a dot.
