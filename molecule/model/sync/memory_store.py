@@ -26,7 +26,8 @@ class MemoryLinkStore:
         self, record: str, side: int, ids: Sequence[RecordId]
     ) -> list[Settled | None]:
         """Return `Link.settled` for each ID, or None if it has no link."""
-        return [one and one.settled(side) for one in await self.links(record, side, ids)]
+        links = await self.links(record, side, ids)
+        return [None if one is None else one.settled(side) for one in links]
 
     async def page(
         self, record: str, state: State | None, after: str = ""
