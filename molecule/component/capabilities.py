@@ -293,7 +293,9 @@ class CoreCapabilities(Capabilities):
     returns_results: bool = False
     """The write's `perform_rows` returns one value for each document in `Reply.upcoming`."""
     shares_intents: bool = False
-    """A `once` write may batch a short list too, and honours `CallContext.checks_each_row`."""
+    """A `once` write may batch a short list too, and honours the `checks_each_row` and
+    `save_results` of its call.
+    """
     batches_lists: bool = False
     """`perform_rows` also takes documents whose request body is a list of rows."""
 

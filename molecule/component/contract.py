@@ -426,6 +426,8 @@ class CallContext:
     """True if no row of a batch may rely on a later one, as it could with a deferred constraint."""
     is_shared: bool = field(default=False, kw_only=True)
     """True if the documents are the requests of several callers."""
+    save_results: "Callable[[Reply], Awaitable[None]] | None" = field(default=None, kw_only=True)
+    """If set, a batch must await this with its reply before it commits."""
     is_pure: bool = field(default=False, kw_only=True)
     """True if the step's effect is `pure`, whichever method its request has."""
     is_known_not_done: bool = field(default=False, kw_only=True)

@@ -49,6 +49,7 @@ from molecule.engine.operations import (
     synced_records,
     waits,
 )
+from molecule.engine.operations.batching import saved_results
 from molecule.engine.protocol.events import (
     BatchesRan,
     Committed,
@@ -60,6 +61,7 @@ from molecule.engine.protocol.events import (
     RequestHeld,
     RequestPerformed,
     RequestsPrepared,
+    ResultsKnown,
     RowsRead,
     Started,
     StepRan,
@@ -182,6 +184,8 @@ class Interpreter:
                 self._start(event)
             case RowsRead():
                 progress.on_rows_read(run, event)
+            case ResultsKnown():
+                saved_results.on_known(run, event)
             case RecordsSynced():
                 synced_records.on_synced(run, event)
             case Committed():

@@ -1,5 +1,6 @@
 """The `sql.execute` operation, which runs a statement that modifies data."""
 
+from collections.abc import AsyncIterator
 from dataclasses import replace
 from functools import partial
 from itertools import chain
@@ -22,7 +23,7 @@ from molecule.connectors.sql import (
     time_rules,
 )
 from molecule.connectors.sql.bulk.fitting import TableWrite
-from molecule.connectors.sql.bulk.table_writer import Refusals
+from molecule.connectors.sql.bulk.table_writer import Refusals, StatementOutcome
 from molecule.connectors.sql.bulk.target_table import TargetTable
 from molecule.connectors.sql.bulk.writing import Written
 from molecule.connectors.sql.connector import Sql
@@ -116,7 +117,7 @@ class SqlExecute(WriteOperation, standard=True):
         self.writes = replace(UNDECLARED, sets_values=keyword_checks.sets_values(text))
         self.effect = Effect.IDEMPOTENT if self._exactly_once else Effect.ONCE
         # Any other statement may set something that lasts until the end of its transaction.
-        self.shares_intents = not (self.leaves_session_state or self.returned_columns)
+        self.shares_intents = not self.leaves_session_state
 
     def named_tables(self) -> frozenset[str]:
         """Return the tables that the statement writes, or none if unknown."""
@@ -133,7 +134,7 @@ class SqlExecute(WriteOperation, standard=True):
         return self._statement.values_of_batch(rows, context)
 
     async def _write(self, client: Sql, bodies: Rows, call: CallContext, *, alone: bool) -> Written:
-        if not alone and self.returned_columns and not self._is_call:
+        if self.returned_columns and not (alone or self._is_call or call.save_results):
             raise refuse_batches("the statement returns rows")
         statement = await client.statement(self._statement, call)
         procedure = CallStatement(statement, exactly_once=self._exactly_once)
@@ -162,6 +163,32 @@ class SqlExecute(WriteOperation, standard=True):
                 await selected_inserts.execute(write.writer, self._sent(write), insert, rows)
             else:
                 await write.writer.execute(self._sent(write), rows)
+
+    async def _apply_with_results(
+        self, client: Sql, write: TableWrite, rows: Rows, /
+    ) -> list[TypedResult]:
+        results, room = list[TypedResult](), client.rows_max
+        async for count, result in self._outcomes(write, rows):
+            returned = await returned_rows.read(client, write.writer.connection, result)
+            if (room := room - len(returned[0])) < 0:
+                raise refuse_batches("the statements return too many rows together")
+            reply = self._reply(Request("", None), Written(None, count, results=[returned]))
+            results.append((reply.values[0], reply.types))
+        return results
+
+    async def _outcomes(self, write: TableWrite, rows: Rows) -> AsyncIterator[StatementOutcome]:
+        """Yield the row count and the returned rows of each statement, before the next one runs."""
+        writer, counts = write.writer, write.writer.counts
+        if not await self._checked_insert(write) and (
+            outcomes := await writer.execute_together(self._sent(write), rows)
+        ):
+            for outcome in outcomes:
+                yield outcome
+            return
+        for at in range(len(rows)):
+            before = counts.changed
+            await self._apply(write, rows.slice(at, at + 1))
+            yield counts.changed - before, counts.result if self.returned_columns else None
 
     async def _checked_insert(self, write: TableWrite) -> selected_inserts.SelectedInsert | None:
         if self._table_rules == "trust":

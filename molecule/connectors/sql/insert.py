@@ -91,7 +91,8 @@ class SqlInsert(TableWriteOperation, standard=True):
         self.returned_columns = (
             ReturnedColumns(frozenset(self._returning)) if self._returning else None
         )
-        self.writes_in_order = self.shares_intents = not self._returning
+        self.writes_in_order = not self._returning
+        self.shares_intents = True
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build the request from the row or list of rows."""

@@ -7,7 +7,7 @@ Invariant: a request that reports refused rows has written nothing.
 
 import asyncio
 from abc import ABC, abstractmethod
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from dataclasses import replace
 from itertools import compress
 from typing import Final
@@ -90,15 +90,7 @@ class WriteOperation(CoreCapabilities, ABC):
             receipt=written.receipt,
             network_s=client.network_allowance_s,
         )
-        if not (results := written.results):
-            return reply
-        _, types = results[0]
-        return replace(
-            reply,
-            upcoming=tuple((value,) for value, _ in results),
-            types=types,
-            upcoming_types={at: own for at, (_, own) in enumerate(results) if own != types},
-        )
+        return _with_results(reply, written.results)
 
     async def perform_in_order(
         self, client: Sql, request: OrderedRequest, call: CallContext
@@ -109,6 +101,12 @@ class WriteOperation(CoreCapabilities, ABC):
     @abstractmethod
     async def _apply(self, write: TableWrite, rows: Rows) -> list[TypedResult] | None:
         """Write the rows. With `returns_results`, return the result of each."""
+
+    async def _apply_with_results(
+        self, _client: Sql, write: TableWrite, rows: Rows, /
+    ) -> list[TypedResult] | None:
+        """Write the rows of a batch, and return the result of each."""
+        return await self._apply(write, rows)
 
     @abstractmethod
     async def _find_refused(
@@ -157,6 +155,7 @@ class WriteOperation(CoreCapabilities, ABC):
             raise refuse_batches("each document is a long list of rows already")
         # A prepared statement claims only the call's own effect key.
         may_prepare = (alone or not self._exactly_once) and self._table_rules != "trust"
+        may_prepare = may_prepare and call.save_results is None
         if may_prepare and (written := await self._run_prepared(client, given.rows, call)):
             return written
         try:
@@ -177,6 +176,7 @@ class WriteOperation(CoreCapabilities, ABC):
     ) -> Written:
         """Commit one transaction. With the `cause` of an earlier failure, it tries each row."""
         batched = self._exactly_once and not alone
+        has_results = self.returns_results or call.save_results is not None
         async with self._target.transaction(client, call, given.rows, claims_rows=batched) as write:
             connection, counts = write.writer.connection, write.writer.counts
             if not alone and not await self._can_roll_back(write):
@@ -193,6 +193,10 @@ class WriteOperation(CoreCapabilities, ABC):
             try:
                 if new.rows and cause is not None:
                     await self._try_each(write, new.rows, cause)
+                    if has_results:  # The search fetches no results.
+                        raise cause
+                elif new.rows and has_results:
+                    results = await self._apply_with_results(client, write, new.rows)
                 elif new.rows:
                     results = await self._apply(write, new.rows)
             except StepError as error:
@@ -201,15 +205,17 @@ class WriteOperation(CoreCapabilities, ABC):
                 if alone:
                     raise refused[min(refused)] from None
                 raise _of_documents(dict(refused), new, claims) from None
-            results = new.by_document(results or []) if self.returns_results else []
+            results = new.by_document(results or []) if has_results else []
             if self.returns_results and claims is not None:
                 results = await stored_results.complete(client.dialect, connection, claims, results)
-            if self.returned_columns and not self.returns_results:
+            if self.returned_columns and not has_results:
                 results = await self._returned_rows(client, write, call, alone=alone)
             receipt = await self._receipt(write, len(given.rows))
             if table_rules.refuses(self._table_rules, receipt):
                 # The engine divides a batch until it has found the document.
                 raise table_rules.refusal(self._target.name or "the table")
+            if call.save_results is not None:
+                await call.save_results(_with_results(Reply(), results))
         receipt = table_rules.explained(self._table_rules, receipt)
         is_repeat = not new.bodies
         notes = write.detail()
@@ -224,7 +230,7 @@ class WriteOperation(CoreCapabilities, ABC):
             pairs = zip(refused.values(), rows.take(list(refused)).values(), strict=True)
             named = (tables.with_column(*pair, write.writer.columns) for pair in pairs)
             raise refuse_rows(dict(zip(refused, named, strict=True)))
-        if refused is None or self.returns_results:  # The search fetches no results.
+        if refused is None:
             raise cause
 
 
@@ -258,6 +264,19 @@ class TableWriteOperation(WriteOperation):
         self, write: TableWrite, rows: Rows, cause: StepError, /
     ) -> Refusals | None:
         return await writing.find_refused(write, rows, cause)
+
+
+def _with_results(reply: Reply, results: Sequence[TypedResult]) -> Reply:
+    """Return a batch's reply with the result of each document, if they have any."""
+    if not results:
+        return reply
+    _, types = results[0]
+    return replace(
+        reply,
+        upcoming=tuple((value,) for value, _ in results),
+        types=types,
+        upcoming_types={at: own for at, (_, own) in enumerate(results) if own != types},
+    )
 
 
 def _of_documents(refused: Refusals, new: RequestRows, claims: Claims | None) -> StepError:

@@ -134,6 +134,7 @@ class Committer:
                 signal_checks.for_commit(run),
                 tuple(run.quoted.items()),
                 run.ledger.journal.take() if run.ledger.journal else (),
+                tuple(updates.saved_calls),
             )
         )
         self._next_check_ms = run.signal_check_ms

@@ -87,10 +87,8 @@ def encode(
         if frame.request is not None and frame.request.types:
             tree["types"] = nest(frame.request.types)
         tree |= _tags_of(frame.request)
-        if frame.batching is not None and frame.batching.span > 1:
-            tree["span"] = frame.batching.span
-        if frame.batching is not None and frame.batching.refused:
-            tree["refused"] = [[at, one.to_dict()] for at, one in frame.batching.refused.items()]
+        if frame.batching is not None:
+            tree |= _encode_batch(frame.batching, documents)
         if frame.is_known_not_done and frame.known_after_restore_ms:
             tree["known_after"] = frame.known_after_restore_ms
         if frame.is_known_not_done:
@@ -100,6 +98,17 @@ def encode(
             {"key": key, "request": block(encoded), "types": nest(later.types), **_tags_of(later)}
             for key, (later, encoded) in frame.intended.items()
         ]
+    return tree
+
+
+def _encode_batch(
+    state: Batching, documents: Callable[[DocumentList], list[Any]]
+) -> dict[str, Any]:
+    tree: dict[str, Any] = {"span": state.span} if state.span > 1 else {}
+    if state.refused:
+        tree["refused"] = [[at, one.to_dict()] for at, one in state.refused.items()]
+    if state.saved:
+        tree["saved"] = documents(state.saved)
     return tree
 
 
@@ -146,6 +155,7 @@ def restore(
         has_intent = "request" in tree and is_batch(sequence.documents[frame.next])
         refused = {at: failures.from_dict(one) for at, one in tree.get("refused", ())}
         frame.batching = Batching(span=tree.get("span", int(has_intent)), refused=refused)
+        frame.batching.saved = documents(tree["saved"]) if "saved" in tree else None
     if "request" in tree:
         frame.key = EffectKey(tree["key"])
         frame.request = _with_types(request(tree["request"]), tree)

@@ -69,6 +69,7 @@ from molecule.engine.operations.batching import (
     joint_writes,
     loop_batches,
     rejected_rows,
+    saved_results,
     table_writes,
 )
 from molecule.engine.operations.in_doubt import EffectOutcome
@@ -250,13 +251,15 @@ def send(run: Run, frame: Effects) -> None:
     frame.due_ms = 0
     if (
         run.source_rows
-        and batch_writes.has_shared_intent(frame)
+        and batch_writes.checks_each_row(run, frame)
         and source_checks.is_late(run, frame)
     ):
         # Each row must be compared with its source before it is sent.
-        frame.batching, frame.stage, frame.key, frame.request = None, Stage.IDLE, NO_KEY, None
-        run.resumable.append(frame)
-        return
+        has_several, frame.batching = bool(batch_writes.current(frame)), None
+        if has_several:
+            frame.stage, frame.key, frame.request = Stage.IDLE, NO_KEY, None
+            run.resumable.append(frame)
+            return
     if run.source_rows and (obstacle := source_checks.holds_back_request(run, frame)):
         intent_groups.end(run, has_failed=True)
         if isinstance(obstacle, Failure):
@@ -321,6 +324,8 @@ def perform(run: Run, frame: Effects) -> None:
             key_scope,
             operation_progress.unbatched_values(run, frame),
             tuple(later for _, later in upcoming) if upcoming else (),
+            checks_each_row=write is not None and batch_writes.checks_each_row(run, frame),
+            saves_results=write is not None and batch_writes.saves_results(run, frame.node),
             is_known_not_done=frame.is_known_not_done,
             joint=joint_writes.describe(run, frame, request),
             upcoming_keys=keys or (),
@@ -605,9 +610,8 @@ def _on_batch_failed(run: Run, frame: Effects, state: Batching, failure: Failure
             state.refused = refused
             send(run, frame)
             return
-    is_short = batch_writes.has_shared_intent(frame) and not frame.sequence.documents.has_batches
     batch_writes.on_failed(frame, state, failure)
-    if is_short and state.is_refused:
+    if state.is_refused and batch_writes.checks_each_row(run, frame):
         frame.batching = None  # A document in doubt then does not hold back the others.
     frame.stage, frame.key, frame.request = Stage.IDLE, NO_KEY, None
     proceed(run, frame)
@@ -915,7 +919,8 @@ def _act_on(
             if frame.batching is not None and frame.batching.span:
                 items, refused = batch_writes.current(frame), frame.batching.refused
                 request_accounting.on_batch_written(run, frame, items, refused, Reply())
-                _finish_batch(run, frame, frame.batching, None)
+                saved = saved_results.reply_of(frame.batching.saved)
+                _finish_batch(run, frame, frame.batching, saved)
                 return
             request_accounting.on_reply(run, frame, Reply())
             if frame.sequence.dropped:

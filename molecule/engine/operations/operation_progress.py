@@ -45,6 +45,7 @@ def finish_document(frame: Effects, outputs: list[Document]) -> None:
     frame.unchanged = frame.unchanged + 1 if is_same else 0
     if state is not None and state.span:
         frame.next, state.span, state.refused = frame.next + state.span, 0, {}
+        state.saved = None
     else:
         frame.next += 1
         if state is not None:

@@ -146,6 +146,16 @@ class BatchesRan:
 
 
 @dataclass(frozen=True, slots=True)
+class ResultsKnown:
+    """A running `PerformRequest` has its reply, and commits it to the target after a checkpoint."""
+
+    call: int
+    at_ms: int
+    reply: Reply
+    quoted: tuple[tuple[str, str], ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
 class RowsRead:
     """A running `PerformRequest` has read `count` values, which are `share` of all if known."""
 
@@ -279,6 +289,7 @@ Event = (
     | StepRan
     | BatchesRan
     | RowsRead
+    | ResultsKnown
     | RecordsSynced
     | PartsRead
     | RequestsPrepared

@@ -404,6 +404,9 @@ class PerformRequest:
     """Set if the reply may contain batches: the values of earlier pages that are in none yet."""
     upcoming: tuple[Request, ...] = ()
     """The requests of the next documents, which the reply may answer as well."""
+    checks_each_row: bool = field(default=False, kw_only=True)
+    saves_results: bool = field(default=False, kw_only=True)
+    """Whether the request must report `ResultsKnown` before it takes effect."""
     is_known_not_done: bool = False
     """Whether the request was in doubt, and was resolved as not done."""
     joint: JointWrite | None = None
@@ -445,6 +448,8 @@ class Commit:
     quoted: tuple[tuple[str, str], ...] = ()
     """The secrets that replies have contained, which the shell redacts from what users read."""
     journal: tuple[JournalPart, ...] = ()
+    saved_calls: tuple[int, ...] = ()
+    """The calls that wait for this checkpoint after `ResultsKnown`."""
 
 
 @dataclass(frozen=True, slots=True)

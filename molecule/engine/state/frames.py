@@ -217,6 +217,8 @@ class Batching:
     """Whether the operation has asked for single documents."""
     refused: dict[int, Failure] = field(default_factory=dict)
     """The failures of the documents that the current request leaves out, by their index."""
+    saved: DocumentList | None = None
+    """The results of the current request, if any; see `batching/saved_results.py`."""
 
 
 class Joint(StrEnum):

@@ -184,6 +184,7 @@ class UnsentUpdates:
     dead_letters: list[FailedDocument] = field(default_factory=list)
     outputs: dict[str, StepOutput] = field(default_factory=dict)
     consumed: list[SignalId] = field(default_factory=list)
+    saved_calls: list[int] = field(default_factory=list)
     result_bytes: int = 0
     """The size of the results among the confirmations."""
     answer: Answer | None = None

@@ -26,6 +26,7 @@ from molecule.engine.protocol.events import (
     RequestFailed,
     RequestHeld,
     RequestPerformed,
+    ResultsKnown,
     RowsRead,
 )
 from molecule.engine.protocol.failures import Failure
@@ -127,6 +128,8 @@ class RequestSender:
         self._now_ms = now_ms
         self._covered_until_us: dict[EffectKey, int] = {}
         """The time on the lease clock until which each committed intent's request may be sent."""
+        self._saving: dict[int, asyncio.Event] = {}
+        """The calls that wait for the checkpoint with their results."""
         self.has_left_doubt = False
         """Whether a `once` request ended with an unknown outcome and may still be in flight."""
 
@@ -135,6 +138,23 @@ class RequestSender:
         for intent in intents:
             until_us = sent_us + intent.leaves_within_ms * 1_000
             self._covered_until_us[intent.effect_key] = until_us
+
+    def on_saved(self, calls: Iterable[int]) -> None:
+        """Let the calls commit whose results a checkpoint has stored."""
+        for call in calls:
+            if saved := self._saving.get(call):
+                saved.set()
+
+    async def _save_results(
+        self, item: PerformRequest, opened: OpenedProcess, write: PreparedWrite, reply: Reply
+    ) -> None:
+        reply, quoted = await opened.inspect_reply(item.step, write.spread(reply))
+        saved = self._saving[item.call] = asyncio.Event()
+        self._report(ResultsKnown(item.call, self._now_ms(), reply, tuple(quoted.items())))
+        try:
+            await saved.wait()
+        finally:
+            del self._saving[item.call]
 
     def cover(self, effect_key: EffectKey, *, within_ms: int) -> None:
         """Allow a `once` request whose intent its step has committed outside a checkpoint."""
@@ -368,8 +388,11 @@ class RequestSender:
                 read_shared_group=self._internal_clients.read_shared_group,
                 rejects_records=item.step.on_error not in (OnError.FAIL, OnError.CONTINUE),
                 is_once=item.step.effect is Effect.ONCE,
-                checks_each_row=item.is_shared or _has_shared_intent(item),
+                checks_each_row=item.is_shared or item.checks_each_row,
                 is_shared=item.is_shared,
+                save_results=partial(self._save_results, item, opened, write)
+                if write and item.saves_results
+                else None,
                 is_pure=item.step.effect is Effect.PURE,
                 is_known_not_done=item.is_known_not_done,
                 takes_long_lists=item.earlier is not None,
@@ -496,11 +519,6 @@ def _transfer_timeouts(
     is_stored = type(body) is dict and type(body.get("content")) is Stored
     is_long = is_stored or item.step.joins_rows or item.step.capabilities.transfers
     return _rolling_timeouts(item, opened, permit, intent) if is_long else None
-
-
-def _has_shared_intent(item: PerformRequest) -> bool:
-    documents = item.write.documents if item.write else ()
-    return item.step.effect is Effect.ONCE and len(documents) > 1
 
 
 def _single_key(item: PerformRequest) -> RowKeys | None:

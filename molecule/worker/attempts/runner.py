@@ -545,7 +545,9 @@ class ExecutionRunner:
                     work = self._comparison.perform(self._send, instruction, opened)
                 else:
                     work = self._send(instruction, opened)
-                is_alone = is_alone and not reads_batches(instruction)
+                is_alone = is_alone and not (
+                    reads_batches(instruction) or instruction.saves_results
+                )
             case Commit():
                 work = self._commit(instruction, self._long_lists.pending(instruction))
             case StartTimer():
@@ -636,6 +638,7 @@ class ExecutionRunner:
         self._metrics.record_steps(item)
         receipt = await self._assignment.commit(item)
         self._sender.register_intents(item.intents, sent_us=receipt.sent_us)
+        self._sender.on_saved(item.saved_calls)
         if refusals := receipt.refusals:
             self._sender.withdraw_intents(one for one in item.intents if one.effect_key in refusals)
         self._internal_clients.keys.sequence = item.checkpoint.sequence

@@ -64,9 +64,11 @@ class Target:
     async def ids(self):
         return [row[0] for row in await self.run("SELECT id FROM t ORDER BY id")]
 
-    def load(self, write, rows, *, between="", head="", origin="", **options):
+    def load(self, write, rows, *, between="", head="", origin="", loops=False, **options):
         (self.folder / "rows.jsonl").write_text("".join(f"{json.dumps(row)}\n" for row in rows))
         step = f"{{id: write, connection: db, {write}}}"
+        if loops:
+            step = f"{{id: each, type: foreach, steps: [{step}]}}"
         connections = {"files": ("file", f"{{root: {self.folder}}}"), "db": ("sql", self.settings)}
         load = Load(f"{head}steps: [{READ}, {between}{step}]", connections, **options)
         if origin:

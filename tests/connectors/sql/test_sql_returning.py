@@ -86,7 +86,7 @@ async def test_rows_that_were_written_without_returning_get_no_result(db):
     assert "its result was not stored" in outcome.error
 
 
-async def test_a_once_batch_that_is_resolved_as_done_outputs_null(db, monkeypatch):
+async def test_a_once_batch_that_is_resolved_as_done_keeps_its_keys(db, monkeypatch):
     fail_after_commit(monkeypatch, OwnerDied(), 2)
     load = db.load(f"{ONCE}, intents_per_commit: 10, when: n != 12", ROWS, **LONG)
     assert (await load.outcome()).state == "IN_DOUBT"
@@ -94,13 +94,12 @@ async def test_a_once_batch_that_is_resolved_as_done_outputs_null(db, monkeypatc
     load.node.intents[key] = (intent, "done")
     values, keys = (await load.outcome()).values, dict(await db.run("SELECT n, id FROM t"))
     assert values.pop(12) == {"n": 12}
-    assert {one["n"]: one["saved"] and one["saved"]["id"] for one in values} == {
-        n: None if 10 <= n < 20 else key for n, key in keys.items()
-    }
+    assert {one["n"]: one["saved"]["id"] for one in values} == keys
 
 
 @pytest.mark.parametrize("database", ["sqlite"], indirect=True)
-async def test_rows_go_alone_if_a_failover_could_lose_their_keys(db, requests):
+async def test_rows_go_alone_if_an_older_node_could_lose_their_keys(db, requests, monkeypatch):
+    monkeypatch.setattr("tests.fakes.node_side.RULES_VERSION", 12)
     await assert_own_keys(db, await db.load(ONCE, ROWS, **LONG).outcome(), range(100))
     assert not requests
 
@@ -123,7 +122,7 @@ async def test_a_row_that_a_trigger_discards_does_not_get_the_next_key(db):
     ("setting", "count"),
     [
         ("", 40),
-        (", returning: id", 1),
+        (", returning: id", 40),
         (", intents_per_commit: 1", 1),
         (", intents_per_commit: 10", 10),
     ],

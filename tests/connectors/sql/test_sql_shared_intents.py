@@ -1,6 +1,7 @@
 """The `once` writes of a short list share a transaction and an intent, with the same results."""
 
 import random
+from operator import ne
 
 import pytest
 
@@ -22,6 +23,9 @@ def execute(statement, **parameters):
 
 
 ADD = execute("UPDATE t SET n = n + :n WHERE id = :id", id="id", n="n")
+RETURNING = execute(
+    "INSERT INTO t (id, n) VALUES (:id, :n) RETURNING s, n + 1 AS m", id="id", n="n"
+)
 INSERT = "type: sql.insert, table: t"
 
 
@@ -43,7 +47,7 @@ def intents_of(load):
 
 def summary(outcome):
     letters = [(one[0].id, one[0].value, one[2]) for one in outcome.dead_letters]
-    return outcome.state, outcome.error, [(one.id, one.value) for one in outcome.documents], letters
+    return outcome.state, outcome.error, outcome.documents, letters
 
 
 def generate(seed):
@@ -56,7 +60,8 @@ def generate(seed):
     ]
     on_error = chance.choice(["", *(f", on_error: {x}" for x in ("fail", "dead_letter", "drop"))])
     when = chance.choice(["", "", ", when: id != 1"])
-    return chance.choice([ADD, ADD, INSERT]) + on_error + when, rows
+    writes = [ADD, INSERT, f"{ADD}, output: {{into: result}}", RETURNING, f"{INSERT}, returning: s"]
+    return writes[seed % len(writes)] + on_error + when, rows
 
 
 class Commits:
@@ -64,11 +69,13 @@ class Commits:
 
     def __init__(self, monkeypatch):
         self.keys, self.lost_at, self.error = [], 0, None
+        self.singles, self.has_lost_single_result = set(), False
         write = WriteOperation._write
 
         async def counted(operation, client, bodies, call, *, alone):
             written = await write(operation, client, bodies, call, alone=alone)
             self.keys.append(call.effect_key)
+            (self.singles.add if alone else self.singles.discard)(call.effect_key)
             if len(self.keys) == self.lost_at:
                 raise self.error
             return written
@@ -78,15 +85,16 @@ class Commits:
     async def outcome_with_operator(self, load):
         """Answer each question truthfully. Return the outcome and the number of questions."""
         self.keys.clear()
-        questions = 0
+        questions, self.has_lost_single_result = 0, False
         while (outcome := await load.outcome()).state == "IN_DOUBT":
             for key, (intent, answer) in load.node.intents.items():
                 questions += answer not in ("done", "not_done")
+                self.has_lost_single_result |= key in self.keys and key in self.singles
                 load.node.intents[key] = intent, "done" if key in self.keys else "not_done"
         return outcome, questions
 
 
-@pytest.mark.parametrize("write", [ADD, INSERT])
+@pytest.mark.parametrize("write", [ADD, INSERT, RETURNING, f"{ADD}, output: replace"])
 async def test_a_short_list_needs_one_intent_and_no_table(target, write):
     await reset(target)
     load = target.load(write, [{"id": n % 3, "n": 1} for n in range(300)])
@@ -98,7 +106,7 @@ async def test_a_short_list_needs_one_intent_and_no_table(target, write):
         await target.run("SELECT * FROM molecule_effects")
 
 
-@pytest.mark.parametrize("seed", range(12))
+@pytest.mark.parametrize("seed", range(15))
 async def test_generated_lists_give_the_results_of_single_writes(target, monkeypatch, seed):
     write, rows = generate(seed)
     commits = Commits(monkeypatch)
@@ -109,7 +117,13 @@ async def test_generated_lists_give_the_results_of_single_writes(target, monkeyp
     async def check(load, questions_max):
         await reset(target)
         outcome, questions = await commits.outcome_with_operator(load)
-        assert (summary(outcome), await table(target)) == expected
+        found = summary(outcome)
+        if questions and commits.has_lost_single_result:
+            # As ever, a document that was written alone continues without its lost result.
+            assert sum(map(ne, found[2], expected[0][2])) <= 1
+            assert len(found[2]) == len(expected[0][2])
+            found = (*found[:2], expected[0][2], found[3])
+        assert (found, await table(target)) == expected
         assert questions <= questions_max
 
     def crashing(point, *, before):
@@ -187,3 +201,34 @@ async def test_each_row_keeps_its_count(target):
     rows = [{"id": n, "n": 1} for n in (1, 7, 2)]
     outcome = await target.load(f"{ADD}, output: {{into: result}}", rows).outcome()
     assert [one["result"]["rows"] for one in outcome.values] == [1, 0, 1]
+
+
+@only_postgresql
+async def test_each_statement_keeps_all_its_returned_rows_with_their_types(target):
+    await reset(target)
+    returning = "RETURNING id, n / 4.0 AS part, DATE '2026-01-31' AS day, 'null'::jsonb AS j"
+    write = execute(f"UPDATE t SET n = 7 WHERE id < :id {returning}", id="id")
+    write += ", output: {into: result}"
+    rows = [{"id": n} for n in (2, 0, 1, 9)]
+    together = await target.load(write, rows).outcome()
+    assert together == await target.load(f"{write}, intents_per_commit: 1", rows).outcome()
+    assert [len(one["result"].get("returned", ())) for one in together.values] == [2, 0, 1, 3]
+
+
+@pytest.mark.parametrize("write", [ADD, RETURNING])
+async def test_the_statements_of_a_loop_share_their_intents(target, write):
+    await reset(target)
+    load = target.load(write, [{"id": n % 3, "n": 1} for n in range(200)], loops=True)
+    intents = intents_of(load)
+    assert len((await load.outcome()).documents) == 200
+    assert await target.run("SELECT sum(n) FROM t") == [(215,)]
+    assert len(intents) <= 4
+
+
+async def test_a_long_list_keeps_its_results_after_a_crash(target, monkeypatch):
+    commits = Commits(monkeypatch)
+    commits.lost_at, commits.error = 2, OwnerDied()
+    load = target.load(RETURNING, [{"id": n, "n": n} for n in range(1_200)])
+    outcome, questions = await commits.outcome_with_operator(load)
+    assert [one["m"] for one in outcome.values] == list(range(1, 1_201))
+    assert (questions, len(commits.keys), await target.ids()) == (1, 3, list(range(1_200)))

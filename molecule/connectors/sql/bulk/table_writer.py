@@ -12,7 +12,7 @@ from molecule.connectors.sql.bulk import tables, versions
 from molecule.connectors.sql.bulk.table_rows import TableRows
 from molecule.connectors.sql.bulk.write_counts import WriteCounts, always_inserts, written_table
 from molecule.connectors.sql.dialects.base import ColumnType, Dialect, bound_row, is_identifier
-from molecule.connectors.sql.dialects.first_rows import FirstRows, column_names
+from molecule.connectors.sql.dialects.first_rows import FirstRows, Result, column_names
 from molecule.connectors.sql.dialects.interception import Interception
 from molecule.connectors.sql.dialects.typed_parameters import fit_parameters
 from molecule.connectors.sql.dialects.value_conversion import modifiers
@@ -30,6 +30,8 @@ if TYPE_CHECKING:
 
 Refusals = dict[int, StepError]
 """The error of each refused row, by its index."""
+type StatementOutcome = tuple[int, Result | None]
+"""The row count of a statement, and the rows that it has returned."""
 _VALUES_MAX: Final = 1_000
 """The maximum number of values per INSERT statement. Databases accept some tens of thousands, but
 building the statement blocks the event loop.
@@ -214,6 +216,12 @@ class TableWriter:
         """Run a statement for each row of parameters."""
         # A document may output its row count, which only `run_statement` has for every statement.
         await (self._execute_each if len(rows) == 1 else self._execute_many)(statement, rows)
+
+    async def execute_together(
+        self, _statement: Statement, _rows: Rows, /
+    ) -> list[StatementOutcome] | None:
+        """Like `execute`, with each outcome. None means that each row needs its own round trip."""
+        return None
 
     async def _execute_each(self, statement: Statement, rows: Rows) -> None:
         for values in map(self.dialect.marked_parameters, rows.values(), rows.row_types()):

@@ -53,7 +53,7 @@ def is_supported(run: Run, node: StepNode) -> bool:
     """Return whether an operation may write several documents with one request."""
     if not (run.facts.batches and run.facts.batches_writes):
         return False
-    has_results = node.capabilities.returns_results
+    has_results = node.capabilities.returns_results or saves_results(run, node)
     if not (has_results or node.output.mode is OutputMode.KEEP):
         return False
     if not node.capabilities.writes_batches or node.undo or node.verify or node.once_per:
@@ -68,7 +68,7 @@ def is_supported(run: Run, node: StepNode) -> bool:
 
 
 def _once_rows_max(run: Run, node: StepNode) -> int:
-    if not node.capabilities.returns_results:
+    if saves_results(run, node) or not node.capabilities.returns_results:
         return node.intents_per_commit or _ONCE_ROWS_MAX
     # A crash loses the results of all documents in doubt, so the user decides how many.
     chosen = (node.intents_per_commit, run.limits.intents_per_commit_max)
@@ -109,6 +109,11 @@ def _shares_intents(run: Run, node: StepNode) -> bool:
     return run.facts.shares_intents and node.capabilities.shares_intents and not has_record_keys
 
 
+def saves_results(run: Run, node: StepNode) -> bool:
+    """Return whether a batch has its results checkpointed before it takes effect."""
+    return node.effect is Effect.ONCE and node.output.is_used and _shares_intents(run, node)
+
+
 def _may_lead(run: Run, frame: Effects, document: Document) -> bool:
     """Return whether a `once` request of several ordinary documents may start with this one."""
     node = frame.node
@@ -119,14 +124,19 @@ def _may_lead(run: Run, frame: Effects, document: Document) -> bool:
         return False
     # A later step may expect a field of the result, which only a single write can report.
     readers = discarded_results.readers_of(run.process.definition, node)
-    wanted = readers.keys() - {discarded_results.WHOLE} if node.output.is_default else set()
+    wanted = set() if node.output.is_used else readers.keys() - {discarded_results.WHOLE}
     return wanted <= (document.fields or {}).keys()
 
 
-def has_shared_intent(frame: Effects) -> bool:
-    """Return whether the current request is a `once` write of several ordinary documents."""
-    has_span = frame.batching is not None and frame.batching.span > 1
-    return has_span and frame.node.effect is Effect.ONCE
+def checks_each_row(run: Run, frame: Effects) -> bool:
+    """Return whether a `once` step batches, but must judge each row as if it were sent alone.
+
+    A long list without results is a bulk load, which gives that up for speed.
+    """
+    node = frame.node
+    if frame.batching is None or node.effect is not Effect.ONCE or not _shares_intents(run, node):
+        return False
+    return node.output.is_used or not (frame.removed or frame.sequence.documents.has_batches)
 
 
 def next_request(run: Run, frame: Effects, state: Batching) -> Request | None:
@@ -155,7 +165,7 @@ def next_request(run: Run, frame: Effects, state: Batching) -> Request | None:
         return None
     state.span = span
     body: dict[str, object] = {"documents": count}
-    if has_shared_intent(frame):
+    if span > 1 and frame.node.effect is Effect.ONCE:
         body["first"] = first.summarized().value
     return Request(f"{frame.node.type}: {count} documents in one transaction", body)
 
@@ -259,7 +269,7 @@ def on_failed(frame: Effects, state: Batching, failure: Failure) -> None:
     """Narrow down the documents of a request that will not be sent again."""
     count, row = count_documents(current(frame)), failure.row
     state.span = state.suspects = state.prefix = 0
-    state.refused = {}
+    state.refused, state.saved = {}, None
     if failure.code == NO_BATCHES:
         state.is_refused = True
     elif failure.code in _SIZE_CODES:

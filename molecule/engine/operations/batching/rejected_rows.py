@@ -28,7 +28,7 @@ def first_to_send_alone(run: Run, frame: Effects, refused: dict[int, Failure]) -
     if node.on_error in (OnError.DEAD_LETTER, OnError.FAIL_DOCUMENT):
         allowed = min(allowed, run.dead_letters_left)
     # A row may be refused only because it shares its transaction, as with a key from `now()`.
-    if sequence.dropped or batch_writes.has_shared_intent(frame):
+    if sequence.dropped or batch_writes.checks_each_row(run, frame):
         allowed = 0
     must_catch = node.on_error is OnError.FAIL
     ids = list(run.lists.ids(batch_writes.current(frame))) if must_catch else []

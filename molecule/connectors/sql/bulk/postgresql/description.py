@@ -15,6 +15,7 @@ _HEADER: Final = struct.Struct("!cI")
 _FIELD: Final = struct.Struct("!IhIhih")
 """A column's table, number, type, size, type modifier and format."""
 _ROW_DESCRIPTION: Final = b"T"
+_DATA_ROW: Final = b"D"
 _COMMAND_COMPLETE: Final = b"C"
 _COUNT_BYTES: Final = 2
 
@@ -46,6 +47,22 @@ async def find_ineffective(driver: Any, prepared: Any, rows: Iterable[Any]) -> l
     return [index for index, tag in tags if tag.endswith(b" 0\0")]
 
 
+async def fetch_each(
+    driver: Any, prepared: Any, rows: Iterable[Any]
+) -> list[tuple[int, list[Any]]]:
+    """Run a write for each row of parameters, and return the count and the records of each."""
+    with _recording(driver) as received:
+        records = iter(await prepared.fetchmany(rows))
+    outcomes, own = [], []
+    for kind, body in _all_messages(received):
+        if kind == _DATA_ROW:
+            own.append(next(records))
+        elif kind == _COMMAND_COMPLETE:
+            outcomes.append((int(body[:-1].rpartition(b" ")[2]), own))
+            own = []
+    return outcomes
+
+
 @contextmanager
 def _recording(driver: Any) -> Iterator[bytearray]:
     transport = driver._transport  # noqa: SLF001 - see the module's docstring
@@ -60,11 +77,14 @@ def _recording(driver: Any) -> Iterator[bytearray]:
 
 def _messages(received: bytearray, wanted: bytes) -> Iterator[bytearray]:
     """Yield the body of each message of one kind."""
+    return (body for kind, body in _all_messages(received) if kind == wanted)
+
+
+def _all_messages(received: bytearray) -> Iterator[tuple[bytes, bytearray]]:
     offset = 0
     while offset + _HEADER.size <= len(received):
         kind, length = _HEADER.unpack_from(received, offset)
-        if kind == wanted:
-            yield received[offset + _HEADER.size : offset + 1 + length]
+        yield kind, received[offset + _HEADER.size : offset + 1 + length]
         offset += 1 + length
 
 

@@ -4,7 +4,7 @@ Invariant: if several rows of an upsert have the same `match` values, the last o
 """
 
 import re
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from functools import cache, partial
 from typing import Any, Final, NamedTuple, cast
 
@@ -13,7 +13,7 @@ from molecule.connector_base.sql.statement import Statement
 from molecule.connectors.sql.bulk import tables, versions
 from molecule.connectors.sql.bulk.postgresql import interleaved_loop, loops, statements
 from molecule.connectors.sql.bulk.postgresql.constraints import find_violations
-from molecule.connectors.sql.bulk.postgresql.description import find_ineffective
+from molecule.connectors.sql.bulk.postgresql.description import fetch_each, find_ineffective
 from molecule.connectors.sql.bulk.postgresql.encoding import (
     copy_lines,
     holds_plain_numbers,
@@ -22,9 +22,15 @@ from molecule.connectors.sql.bulk.postgresql.encoding import (
 from molecule.connectors.sql.bulk.postgresql.keys import stored_keys
 from molecule.connectors.sql.bulk.postgresql.statements import Statements, VersionColumn
 from molecule.connectors.sql.bulk.table_rows import TableRows
-from molecule.connectors.sql.bulk.table_writer import Refusals, StepRows, TableWriter
+from molecule.connectors.sql.bulk.table_writer import (
+    Refusals,
+    StatementOutcome,
+    StepRows,
+    TableWriter,
+)
 from molecule.connectors.sql.bulk.write_counts import written_table
 from molecule.connectors.sql.dialects.base import missing_table, no_returned_row, split_table_name
+from molecule.connectors.sql.dialects.first_rows import FirstRows
 from molecule.connectors.sql.dialects.postgresql.catalog_types import NO_MODIFIER, PostgresqlType
 from molecule.connectors.sql.dialects.postgresql.dialect import Postgresql
 from molecule.connectors.sql.dialects.postgresql.parameters import parameter_text, quoted_name
@@ -34,7 +40,7 @@ from molecule.connectors.sql.dialects.postgresql.values import (
     as_text,
     takes_as_written,
 )
-from molecule.connectors.sql.dialects.result_description import postgresql_types
+from molecule.connectors.sql.dialects.result_description import ResultDescription, postgresql_types
 from molecule.connectors.sql.schema import precision
 from molecule.connectors.sql.schema.precision import Precision
 from molecule.connectors.sql.stored_results import TypedResult
@@ -318,10 +324,39 @@ class PostgresqlWriter(TableWriter):
 
     async def _execute_many(self, statement: Statement, rows: Rows) -> None:
         """Run a statement for each row of parameters, without waiting for each result."""
-        types = await self.dialect.batch_types(self.connection, statement, rows.columns or {})
-        if types is None:
+        if (batch := await self._prepare_batch(statement, rows)) is None:
             await self._execute_each(statement, rows)
             return
+        prepared, values = batch
+        self.counts.returned = tuple(column.name for column in prepared.get_attributes())
+        if written_table(statement.text) is None:
+            await prepared.executemany(values)
+        else:
+            missed = await find_ineffective(await self.driver(), prepared, values)
+            self.counts.add_missed(len(rows), missed)
+
+    async def execute_together(
+        self, statement: Statement, rows: Rows, /
+    ) -> list[StatementOutcome] | None:
+        """Run a statement for each row of parameters in one round trip, and return each outcome."""
+        if (batch := await self._prepare_batch(statement, rows)) is None:
+            return None
+        columns = batch[0].get_attributes()
+        names = [one.name for one in columns]
+        description = ResultDescription.of_postgresql([one.type.oid for one in columns])
+        outcomes: list[StatementOutcome] = []
+        for count, records in await fetch_each(await self.driver(), *batch):
+            self.counts.add(1, count)
+            outcomes.append((count, FirstRows(names, records, description) if names else None))
+        return outcomes
+
+    async def _prepare_batch(
+        self, statement: Statement, rows: Rows
+    ) -> tuple[Any, Iterable[Any]] | None:
+        """Return a prepared statement and its arguments, or None if the rows need other types."""
+        types = await self.dialect.batch_types(self.connection, statement, rows.columns or {})
+        if types is None:
+            return None
         texts = await self._parameters(types, rows)
         casts = {
             name: f"CAST(CAST(${number} AS text) AS {types[name].cast_target})"
@@ -330,12 +365,7 @@ class PostgresqlWriter(TableWriter):
         driver = await self.driver()
         sql = types.applied(statement).substitute(casts.__getitem__)
         prepared = await driver.prepare(sql, name="")
-        values = texts.tuples() if casts else [()] * len(rows)
-        self.counts.returned = tuple(column.name for column in prepared.get_attributes())
-        if written_table(statement.text) is None:
-            await prepared.executemany(values)
-        else:
-            self.counts.add_missed(len(rows), await find_ineffective(driver, prepared, values))
+        return prepared, texts.tuples() if casts else [()] * len(rows)
 
     async def find_refused_writes(
         self, rows: TableRows, match: Sequence[str], cause: StepError, /
