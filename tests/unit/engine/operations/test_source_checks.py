@@ -289,3 +289,26 @@ def test_a_long_load_that_often_pauses_briefly_is_sent_whole():
             return event
 
     assert Throttled(IN_LOOP, down="each/pay").outcome() == AS_READ
+
+
+class Bookings(Payments):
+    """The statements of a short list share a transaction."""
+
+    def facts(self):
+        return replace(super().facts(), batches=True, shares_intents=True)
+
+    def _perform(self, item, at_ms):
+        event = super()._perform(item, at_ms)
+        if item.step.id == "book" and isinstance(event, RequestPerformed):
+            rows = [one.value for one in item.write.documents] if item.write else []
+            self.paid += [str(one["id"]) for one in rows or [item.request.body]]
+        return event
+
+
+@pytest.mark.parametrize(("minutes", "expected"), [(0, AS_READ), (60, CHECKED)])
+def test_rows_that_would_share_a_transaction_are_checked_after_an_outage(minutes, expected):
+    book = (
+        "{id: book, type: sql.execute, connection: ledger, parameters: {id: id, cents: cents}, "
+        "statement: 'INSERT INTO paid VALUES (:id, :cents)'}"
+    )
+    assert Bookings(READ, book, down="book", minutes=minutes).outcome() == expected
