@@ -117,7 +117,8 @@ class SqlExecute(WriteOperation, standard=True):
         self.writes = replace(UNDECLARED, sets_values=keyword_checks.sets_values(text))
         self.effect = Effect.IDEMPOTENT if self._exactly_once else Effect.ONCE
         # Any other statement may set something that lasts until the end of its transaction.
-        self.shares_intents = not self.leaves_session_state
+        # The warning about a missing WHERE needs the row count of a single statement.
+        self.shares_intents = not (self.leaves_session_state or doubts.is_unrestricted(text.code))
 
     def named_tables(self) -> frozenset[str]:
         """Return the tables that the statement writes, or none if unknown."""

@@ -80,7 +80,8 @@ async def run(server, link, count, fields):
         (UPSERT, 20_000, 21),
         (UPSERT | {"exactly_once": True}, 20_000, 22),
         (UPDATE | {"exactly_once": True}, 200, 12),
-        (UPDATE, 200, 425),
+        (UPDATE, 200, 12),
+        (UPDATE | {"output": {"into": "result"}}, 200, 12),
     ],
 )
 async def test_a_load_takes_few_round_trips_with_its_login(

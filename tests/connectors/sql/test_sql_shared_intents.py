@@ -39,10 +39,10 @@ async def table(target):
 
 
 def intents_of(load):
-    """Return a list that receives each intent which the execution commits."""
-    seen = {}
-    load.die_at(lambda _: seen.update({id(one): one for one, _ in load.node.intents.values()}))
-    return seen.values()
+    """Return a set that receives the key of each intent which the execution commits."""
+    seen = set()
+    load.die_at(lambda _: seen.update(load.node.intents))
+    return seen
 
 
 def summary(outcome):
@@ -216,7 +216,8 @@ async def test_each_statement_keeps_all_its_returned_rows_with_their_types(targe
 
 
 @pytest.mark.parametrize("write", [ADD, RETURNING])
-async def test_the_statements_of_a_loop_share_their_intents(target, write):
+async def test_the_statements_of_a_loop_share_their_intents(target, write, monkeypatch):
+    monkeypatch.setattr("molecule.engine.operations.batching.loop_batches._REQUESTS_MS", 10**9)
     await reset(target)
     load = target.load(write, [{"id": n % 3, "n": 1} for n in range(200)], loops=True)
     intents = intents_of(load)
@@ -233,3 +234,10 @@ async def test_a_long_list_keeps_its_results_after_a_crash(target, monkeypatch):
     assert [one["m"] for one in outcome.values] == list(range(1, 1_201))
     assert (questions, await target.ids()) == (1, list(range(1_200)))
     assert len(commits.keys) <= 4
+
+
+async def test_a_list_still_warns_about_a_missing_where(target):
+    await reset(target)
+    load = target.load(execute("UPDATE t SET n = :n", n="n"), [{"n": 1}, {"n": 2}])
+    await load.outcome()
+    assert "has no WHERE" in load.warnings

@@ -19,6 +19,13 @@ _GUARD: Final = re.compile(r"(?i)(?<!-)[<>]|!=|\b(?:NOT|BETWEEN|EXISTS)\b")
 """A condition that selects by state or by age, and so is meant to match nothing at times."""
 
 
+def is_unrestricted(sql: str) -> bool:
+    """Return whether a statement gives one document's values to every row of its table."""
+    head, condition = _split(sql)
+    is_update = _UPDATE.match(head) and _PARAMETER.search(head)
+    return bool(is_update) and not (condition or _JOINED.search(head))
+
+
 def of_write(sql: str, reply: Reply) -> Iterator[Doubt]:
     """Yield the doubts about a write. A statement without a row count has no receipt."""
     has_changed_several = bool(reply.values) and reply.values[0]["rows"] > 1
@@ -27,8 +34,7 @@ def of_write(sql: str, reply: Reply) -> Iterator[Doubt]:
     head, condition = _split(sql)
     if not _UPDATE.match(head):  # A deletion that finds no row has reached its goal.
         return
-    is_unrestricted = not condition and _PARAMETER.search(head) and not _JOINED.search(head)
-    if is_unrestricted and has_changed_several:
+    if has_changed_several and is_unrestricted(sql):
         what = "the statement has no WHERE, so one document changed every row"
         yield Doubt("unchecked_row_count", what, "add a condition such as `WHERE id = :id`")
     if not reply.receipt.skipped:

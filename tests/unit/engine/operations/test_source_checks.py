@@ -302,6 +302,7 @@ class Bookings(Payments):
         if item.step.id == "book" and isinstance(event, RequestPerformed):
             rows = [one.value for one in item.write.documents] if item.write else []
             self.paid += [str(one["id"]) for one in rows or [item.request.body]]
+            return replace(event, reply=Reply())
         return event
 
 
