@@ -106,8 +106,12 @@ DEPENDENT = {
     ],
     "total": [LINES, TOTAL | {"id": "sum"}],
 }
-UNREPEATABLE = {"unique": [upsert(table="ranked")], "counted": [upsert(table="counted")]}
-"""The independent bodies whose writes the database may judge differently after a crash."""
+UNREPEATABLE = {
+    "unique": [upsert(table="ranked")],
+    "counted": [upsert(table="counted")],
+    "once": [INDEPENDENT["statement"][0] | {"exactly_once": False}],
+}
+"""The independent bodies whose writes a crash leaves in doubt, or lets the database judge again."""
 BODIES = INDEPENDENT | DEPENDENT | UNREPEATABLE
 
 _COLUMNS = "id integer PRIMARY KEY, qty integer CHECK (qty >= 0), ref integer"

@@ -49,7 +49,7 @@ async def test_the_results_are_those_of_single_iterations(targets, body, seed):
     assert replace(crashed, counts=expected.counts) == expected
 
 
-@pytest.mark.parametrize("body", jobs.INDEPENDENT)
+@pytest.mark.parametrize("body", [*jobs.INDEPENDENT, "once"])
 async def test_independent_iterations_share_their_commits(targets, body, monkeypatch):
     monkeypatch.setattr(loop_batches, "_REQUESTS_MS", 1_000_000)  # The machine may be busy.
     job = jobs.Job(jobs.BODIES[body], jobs.rows(random.Random(1), 200))
