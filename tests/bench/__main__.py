@@ -68,7 +68,7 @@ from tests.bench.depth import (
 from tests.bench.depth import workload as depth
 from tests.bench.distance import workload as distance
 from tests.bench.events import faults as event_faults
-from tests.bench.events import record_order, release_cost
+from tests.bench.events import record_order, release_cost, shared_requests
 from tests.bench.events import workload as events
 from tests.bench.figures import Figures, Scale
 from tests.bench.growth import plot
@@ -201,6 +201,7 @@ _SELF_CONTAINED: Final = {
     distant_voters.NAME: distant_voters.measure,
     earlier_release.NAME: earlier_release.measure,
     release_cost.NAME: release_cost.measure,
+    shared_requests.NAME: shared_requests.measure,
     replica_backlog.NAME: replica_backlog.measure,
     transaction.NAME: transaction.measure,
     idle_tables.NAME: idle_tables.measure,
@@ -274,6 +275,7 @@ _DESCRIPTIONS: Final = {
     "sync": "API calls, CPU and delay of a sync with a million records (one node)",
     "distant-sites": "a relayed action, and the hub's pages with 200 distant sites",
     "site-table": "the site table and the fleet's plans with 200 sites, of which 20 are offline",
+    "shared-requests": "CPU time of lookups and webhooks, relative to a plain script (one node)",
     "request-cost": f"CPU time per request or message, relative to {earlier_release.RELEASE}",
     "command-start": "CPU time of lint, test and --help, relative to starting Python (no cluster)",
     "everyday-jobs": "a sync's poll, a profile's list, HL7, X12 and JSON, relative to scripts",

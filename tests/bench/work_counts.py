@@ -1,4 +1,4 @@
-"""Count the work of four typical executions on one node: `python -m tests.bench.work_counts`.
+"""Count the work of typical executions on one node: `python -m tests.bench.work_counts`.
 
 The clocks are stopped, so the counts depend on neither the machine's speed nor its load. Work that
 a timer starts is therefore not counted. To count the work of a release, run this file by its path,
@@ -68,6 +68,13 @@ JOBS: Final[dict[str, list[dict[str, Any]]]] = {
         _UPSERT,
     ],
 }
+_GROUP: Final = 16
+_FIND: Final = {"id": "find", "type": "sql.query", "connection": "db", "parameters": {"id": "id"}}
+_FIND |= {"statement": "SELECT id, name FROM t WHERE id = :id"}
+GROUPS: Final[dict[str, list[dict[str, Any]]]] = {
+    f"{_GROUP} webhooks together": [_MAP | {"partial": False}, _UPSERT],
+    f"{_GROUP} lookups together": [_FIND],
+}
 
 
 class _CallCounter:
@@ -129,6 +136,32 @@ async def _count(folder: Path, port: int, job: str, counter: _CallCounter) -> di
     return {name: max(run[name] for run in runs[-_COUNTED_RUNS:]) for name in sorted(runs[0])}
 
 
+async def _count_group(folder: Path, job: str, counter: _CallCounter) -> dict[str, int]:
+    from tests.fakes.sharing_node import sharing_node
+
+    trigger, is_read = {"type": "http.listen", "path": "/job"}, "lookups" in job
+    process = {"molecule": 2, "process": "job", "trigger": trigger, "steps": GROUPS[job]}
+    with contextlib.closing(sqlite3.connect(folder / "shop.db", autocommit=True)) as database:
+        database.execute("CREATE TABLE t (id INTEGER PRIMARY KEY, name TEXT)")
+        database.executemany("INSERT INTO t VALUES (?, 'Ada')", zip(range(_GROUP)))
+    (folder / "node").mkdir()
+    runs = []
+    async with sharing_node(folder / "node") as node:
+        await node.apply(
+            repository([process], {"db": ("sql", {"url": f"sqlite:///{folder}/shop.db"})})
+        )
+        for _ in range(_WARM_UP_RUNS + _COUNTED_RUNS):
+            values = [{"id": number, "name": "Ada"} for number in range(_GROUP)]
+            with counting_commits() as counts:
+                first_call = next(counter.calls)
+                await node.post_all(values, wait_ms=30_000 * is_read)
+                assert is_read or not await node.run_assigned()
+                counts["function calls"] = next(counter.calls) - first_call
+            assert not node.unfinished()
+            runs.append(counts)
+    return {name: min(run[name] for run in runs[-_COUNTED_RUNS:]) for name in sorted(runs[0])}
+
+
 async def _count_all(counter: _CallCounter) -> dict[str, dict[str, int]]:
     async def respond(_: web.Request) -> web.Response:
         return web.json_response({"id": "A-1"})
@@ -141,6 +174,9 @@ async def _count_all(counter: _CallCounter) -> dict[str, dict[str, int]]:
         for job in JOBS:
             with tempfile.TemporaryDirectory() as folder:
                 counts[job] = await _count(Path(folder), port, job, counter)
+        for job in GROUPS:
+            with tempfile.TemporaryDirectory() as folder:
+                counts[job] = await _count_group(Path(folder), job, counter)
     finally:
         await server.cleanup()
     return counts

@@ -38,7 +38,7 @@ class RequestGroups[Result]:
     def __init__(
         self, accept: Callable[[Sequence[d.SubmitRequest]], Awaitable[Sequence[Result | None]]]
     ) -> None:
-        self._accept = accept
+        self._accept, self._alone_max = accept, _ALONE_MAX
         self._listeners: dict[tuple[str, str, str], _Listener[Result]] = {}
         self._tasks: asyncio.TaskGroup | None = None
 
@@ -60,7 +60,7 @@ class RequestGroups[Result]:
         )
         if (listener := self._listeners.get(name)) is None:
             listener = self._listeners[name] = _Listener()
-        is_quiet = listener.in_progress < _ALONE_MAX and loop.time() >= listener.busy_until_s
+        is_quiet = listener.in_progress < self._alone_max and loop.time() >= listener.busy_until_s
         result: asyncio.Future[Result | None] | None = None
         if is_quiet and not listener.waiting:
             listener.in_progress += 1

@@ -42,8 +42,8 @@ class Cost:
 class Driver:
     """Gives every run new keys, so that earlier results cannot satisfy its check."""
 
-    def __init__(self, systems: Systems, client: Any) -> None:
-        self._systems, self._client = systems, client
+    def __init__(self, systems: Systems, client: Any, callers: int = _CALLERS) -> None:
+        self._systems, self._client, self._callers = systems, client, callers
         self._keys = range(0)
 
     async def to_database(self, contender: Contender, count: int) -> Cost:
@@ -137,7 +137,9 @@ class Driver:
         self, contender: Contender, count: int, send: Callable[..., Awaitable[None]]
     ) -> Cost:
         context = ssl.create_default_context(cafile=contender.ca)
-        callers = [await https.Caller.connect(contender.address, context) for _ in range(_CALLERS)]
+        callers = [
+            await https.Caller.connect(contender.address, context) for _ in range(self._callers)
+        ]
 
         async def work(caller: https.Caller, keys: Iterator[int]) -> None:
             for key in keys:

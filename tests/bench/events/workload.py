@@ -4,7 +4,7 @@ import contextlib
 import json
 import subprocess
 import sys
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final
 
@@ -21,6 +21,7 @@ from tests.tidy.source import ROOT
 
 NAME: Final = "events"
 _BRIDGE: Final = ROOT / ".venv-mq-bridge"
+_SCRIPTS: Final = ("script", "script_batched", "script_http", "script_web", "bridge")
 _ID: Final = "$number($trigger.query.id)"
 _QUERY: Final = {
     "id": "find",
@@ -87,7 +88,7 @@ async def measure(figures: Figures, scale: Scale, folder: Path) -> None:
     async with contextlib.AsyncExitStack() as stack:
         outside = await stack.enter_async_context(systems.running())
         client = await prepare_tables(stack, outside)
-        contenders = _start_scripts(stack, outside, folder)
+        contenders = start_scripts(stack, outside, folder, _SCRIPTS)
         for size, processes in PROCESSES_BY_SIZE.items():
             site = BenchCluster(folder / str(size), Layout(nodes=size))
             contenders |= await start_cluster(stack, outside, site, processes)
@@ -101,15 +102,19 @@ async def measure(figures: Figures, scale: Scale, folder: Path) -> None:
                 _record(figures, results)
 
 
-def _start_scripts(stack, outside: Systems, folder: Path) -> dict[str, Contender]:
+def start_scripts(
+    stack, outside: Systems, folder: Path, names: Sequence[str]
+) -> dict[str, Contender]:
+    """Start plain scripts, and return a contender for each."""
     bridge_python = _BRIDGE / "bin" / "python"
-    if not bridge_python.exists():
-        installer.run(sys.executable, "-m", "venv", _BRIDGE)
-    installer.run(bridge_python, "-m", "pip", "install", "mq-bridge~=1.2.0")
+    if "bridge" in names:
+        if not bridge_python.exists():
+            installer.run(sys.executable, "-m", "venv", _BRIDGE)
+        installer.run(bridge_python, "-m", "pip", "install", "mq-bridge~=1.2.0")
     tls, port = certificates.create_files(folder), free_port()
     listener = json.dumps([port, str(tls.certificate), str(tls.key)])
     contenders = {}
-    for name in ("script", "script_batched", "script_http", "script_web", "bridge"):
+    for name in names:
         python = bridge_python if name == "bridge" else sys.executable
         target = listener if name == "script_web" else outside.target_url
         command = [python, scripts.__file__, name, outside.broker_url, outside.database_url, target]

@@ -24,6 +24,7 @@ def _ratio(goal: Goal, value: float, *, at_least: bool = False) -> Goal:
 TARGETS: Final = (
     _ratio(executions.MAP_RATE, 3, at_least=True),
     _ratio(executions.CALLS_RATE, 3.5, at_least=True),
+    _ratio(executions.LISTENER_RATE, 4, at_least=True),
     _ratio(executions.MAP_LATENCY, 0.9),
     _ratio(executions.CALLS_LATENCY, 0.9),
     _ratio(failover.FAILOVER, 0.3),
@@ -59,11 +60,15 @@ class Comparison:
                 self._log("this version of Molecule has no fast_failover; measuring without it")
             async with site.undisturbed():
                 await _measure_healthy(system, self.molecule, scale)
+                await executions.measure_listener(
+                    system, await system.listener_call(), self.molecule, scale
+                )
             await failover.measure(system, site.target, self.molecule)
 
     async def _measure_restate(self, folder: Path, scale: Scale) -> None:
         async with restate_system.running(folder) as system:
             await _measure_healthy(system, self.restate, scale)
+            await executions.measure_listener(system, system.call("mapped"), self.restate, scale)
             await failover.measure(system, system.target, self.restate)
 
     def rows(self) -> list[dict[str, Any]]:

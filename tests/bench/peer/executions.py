@@ -7,6 +7,7 @@ from typing import Final
 from tests.bench import machine
 from tests.bench.bench_cluster import BenchCluster, Disturbed
 from tests.bench.figures import Figures, Goal, Scale
+from tests.bench.peer.client import Call
 from tests.bench.peer.molecule_system import MoleculeSystem
 from tests.bench.peer.system import Process, System, load
 
@@ -14,6 +15,9 @@ _CALLERS: Final = 128
 
 MAP_RATE: Final = Goal("map-and-calls", "one `map` step, 128 callers", "executions/s")
 CALLS_RATE: Final = Goal("map-and-calls", "three durable HTTP calls, 128 callers", "executions/s")
+LISTENER_RATE: Final = Goal(
+    "map-and-calls", "a listener with one `map`, 128 callers", "executions/s"
+)
 MAP_LATENCY: Final = Goal("map-and-calls", "one `map` step, one caller, p50", "ms")
 CALLS_LATENCY: Final = Goal("map-and-calls", "three durable HTTP calls, one caller, p50", "ms")
 
@@ -31,6 +35,18 @@ async def measure_on_cluster(site: BenchCluster, figures: Figures, scale: Scale)
     system = MoleculeSystem(site)
     await warm_up(system)
     await measure(system, figures, scale)
+    await measure_listener(system, await system.listener_call(), figures, scale)
+
+
+async def measure_listener(system: System, call: Call, figures: Figures, scale: Scale) -> None:
+    """Record the rate of the request with which an application would call the `map` step."""
+    measured = await load(system, call, callers=_CALLERS, seconds=scale.throughput_s, warm_up_s=2.0)
+    figures.note(
+        LISTENER_RATE,
+        measured.rate,
+        cpu_us_each=measured.us_each(),
+        load_average=machine.load_average(),
+    )
 
 
 async def warm_up(system: System) -> None:

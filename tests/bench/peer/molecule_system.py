@@ -1,9 +1,11 @@
 """Molecule as one of the compared systems."""
 
 from collections.abc import Callable
+from dataclasses import replace
 from functools import partial
 from typing import Final
 
+from tests.bench import processes, servers
 from tests.bench.bench_cluster import BenchCluster, Disturbed
 from tests.bench.peer.client import Call
 from tests.bench.peer.system import INPUT, RESULTS, Document, Process
@@ -36,6 +38,15 @@ class MoleculeSystem:
             headers={"authorization": f"Bearer {files.token}"},
             ca=str(files.ca),
         )
+
+    async def listener_call(self) -> Call:
+        """Deploy `mapped` behind a listener, and return its request."""
+        trigger = "trigger: {type: http.listen, path: /mapped}\n"
+        header = "molecule: 2\nprocess: listens\nowner: bench@example.com\n"
+        await servers.apply(self._site, {"listens": header + trigger + processes.MAPPED}, {}, {})
+        call = self.call("mapped")
+        urls = [f"{url.partition('/api/')[0]}/in/{servers.ENVIRONMENT}/mapped" for url in call.urls]
+        return replace(call, urls=urls, body=INPUT, expected=[RESULTS["mapped"]])
 
     async def roles(self) -> dict[int, str]:
         """Return the roles, with the node processes split into the leader and the others."""

@@ -28,7 +28,11 @@ def test_the_ratio_is_the_median_of_the_pairs_and_not_the_ratio_of_the_medians()
 
 def test_a_high_ratio_meets_only_the_throughput_goals() -> None:
     met = [row["ratio"]["name"] for row in rows_of((400, 100)) if row["ratio"]["met"]]
-    assert met == ["one `map` step, 128 callers", "three durable HTTP calls, 128 callers"]
+    assert met == [
+        "one `map` step, 128 callers",
+        "three durable HTTP calls, 128 callers",
+        "a listener with one `map`, 128 callers",
+    ]
 
 
 @pytest.mark.parametrize(

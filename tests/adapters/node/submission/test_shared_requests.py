@@ -1,0 +1,125 @@
+"""The requests of a group keep their place in the write log, and leave it when they must."""
+
+import contextlib
+import sqlite3
+
+import pytest
+
+from molecule.cluster.rules.write_order import pages
+from molecule.wire.v1 import worker_pb2 as w
+from tests.fakes.sharing_node import sharing_node
+from tests.generated.operator.targets import repository
+
+pytestmark = pytest.mark.slow
+
+ROW = {"id": "row", "type": "map", "partial": False, "to": {"id": "id", "total": "total"}}
+SAVE = {"id": "save", "type": "sql.upsert", "connection": "db", "table": "t", "match": ["id"]}
+FIND = {"id": "find", "type": "sql.query", "connection": "db", "parameters": {"id": "id"}}
+FIND |= {"statement": "SELECT total FROM t WHERE id = :id"}
+RESPOND = {"id": "reply", "type": "respond"}
+
+
+@pytest.fixture
+async def shop(tmp_path):
+    with contextlib.closing(sqlite3.connect(tmp_path / "shop.db", autocommit=True)) as database:
+        database.execute(
+            "CREATE TABLE t (id INTEGER PRIMARY KEY, total INTEGER CHECK (total >= 0))"
+        )
+        (tmp_path / "node").mkdir()
+        async with sharing_node(tmp_path / "node") as node:
+
+            async def deploy(*steps, **more):
+                trigger = {"type": "http.listen", "path": "/job", "dedup": "none"}
+                process = {"molecule": 2, "process": "job", "trigger": trigger, "steps": steps}
+                connections = {"db": ("sql", {"url": f"sqlite:///{tmp_path}/shop.db"})}
+                await node.apply(repository([process | more], connections))
+
+            node.deploy, node.rows = deploy, lambda: dict(database.execute("SELECT * FROM t"))
+            yield node
+
+
+def orders(*totals):
+    return [{"id": id_, "total": total} for id_, total in enumerate(totals, 1)]
+
+
+async def test_only_the_refused_request_runs_alone_and_fails(shop):
+    await shop.deploy(ROW, SAVE)
+    results = await shop.post_all(orders(5, -1, 7))
+    assert [one.execution for one in await shop.run_assigned()] == [results[1].execution]
+    await shop.settle()
+    states = [(await shop.read("execution", one.execution))["state"] for one in results]
+    assert (states, shop.rows()) == (["COMPLETED", "FAILED", "COMPLETED"], {1: 5, 3: 7})
+
+
+async def test_a_later_request_for_the_same_record_waits_for_its_turn(shop):
+    await shop.deploy(ROW, SAVE)
+    await shop.post_all([*orders(5, 6), {"id": 1, "total": 9}])
+    assert (await shop.run_assigned(), shop.rows()) == ([], {1: 5, 2: 6})
+    await shop.settle()
+    assert shop.rows() == {1: 9, 2: 6}
+
+
+@pytest.mark.parametrize("has_open_failure", [False, True])
+async def test_the_write_log_gets_the_entries_of_requests_that_run_alone(shop, has_open_failure):
+    await shop.deploy(ROW, SAVE)
+    if has_open_failure:  # Each request then claims its record.
+        await shop.post_all(orders(-1))
+        await shop.settle()
+    together = await shop.post_all(orders(5, 6, 7))
+    assert await shop.run_assigned() == []
+    alone = await shop.post_all(orders(5, 6, 7))
+    await shop.settle()
+    log = pages.search(
+        shop.node.state, ("dev", "job"), range(1, 0, -1), since=(0, 0), records=[], is_wanted=bool
+    )
+    logged = {one.origin: (one.records, one.details, one.outcome) for one in log.entries}
+    assert [logged[one.execution] for one in together] == [logged[one.execution] for one in alone]
+
+
+async def test_a_repair_does_not_undo_a_newer_shared_write(shop):
+    await shop.deploy(ROW, SAVE)
+    await shop.post_all(orders(-1))
+    await shop.settle()
+    shop.node.at_ms += 1_000
+    await shop.post_all(orders(5, 6, 7))
+    assert await shop.run_assigned() == []
+    await shop.bulk("repair")
+    # The table would refuse the old row again if it were sent.
+    assert (await shop.read("execution", shop.started[-1].execution))["state"] == "COMPLETED"
+    assert shop.rows() == {1: 5, 2: 6, 3: 7}
+
+
+async def test_a_stop_ends_the_group_before_its_write(shop):
+    await shop.deploy(ROW, SAVE)
+    await shop.post_all(orders(5, 6, 7))
+
+    def stop(attempts, assigned):
+        order = w.StopExecution(execution=assigned[1].execution, token=assigned[1].token)
+        assert attempts.defers(w.ToWorker(stop=order))
+
+    *alone, last = await shop.run_assigned(stop)
+    assert (len(alone), last.stop.execution, shop.rows()) == (3, alone[1].execution, {})
+
+
+@pytest.mark.parametrize(
+    ("steps", "more", "is_shared"),
+    [
+        ([FIND, ROW, FIND | {"id": "again"}, RESPOND], {}, True),
+        ([ROW, SAVE, RESPOND], {"options": {"track": {"order": "id"}}}, True),
+        ([RESPOND, ROW, SAVE], {}, False),
+        ([FIND, ROW, SAVE], {}, False),
+        ([ROW, SAVE | {"exactly_once": True}], {}, False),
+        ([ROW, {"id": "add", "type": "sql.insert", "connection": "db", "table": "t"}], {}, False),
+        ([ROW | {"to": {"id": "id", "total": "$execution.id"}}], {}, False),
+        ([ROW | {"to": {"id": "$random()"}}], {}, False),
+        ([FIND | {"statement": "SELECT random() + :id AS total"}], {}, False),
+        ([FIND, {"id": "all", "type": "combine"}], {}, False),
+        ([{"id": "pause", "type": "wait", "for": "1s"}], {}, False),
+        ([ROW, SAVE], {"options": {"timeout": "1m"}}, False),
+    ],
+)
+async def test_only_independent_requests_run_together(shop, steps, more, is_shared):
+    await shop.deploy(*steps, **more)
+    state = shop.node.state
+    version = state.versions["job", state.deployments["dev", "job"].version]
+    assert ("shares_requests" in version.traits) is is_shared
