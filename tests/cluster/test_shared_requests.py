@@ -146,6 +146,11 @@ def definitions():
             }
     for table in ("together", "alone"):
         processes[table] = webhook(table, path=f"/{table}")
+        save = {"id": "save", "type": "sql.upsert", "connection": "db", "match": ["id"]}
+        processes[f"fields-{table}"] = {
+            "trigger": {"type": "http.listen", "path": f"/fields-{table}"},
+            "steps": [save | {"table": table}],
+        }
         processes[f"guide-{table}"] = guide(f"guide_{table}")
     processes["accepted"] = webhook("together", path="/accepted", reply="accepted", dedup="event")
     header = {"molecule": 2, "owner": "tests@example.com"}
@@ -346,6 +351,30 @@ async def test_a_tracked_webhook_that_creates_and_widens_its_table(lab):
     for one, other in zip(together[::5], alone[::5], strict=True):
         assert await lab.record(one.execution) == await lab.record(other.execution)
     assert any([await lab.was_shared(one.execution) for one in together[-30:]])
+
+
+async def test_each_request_changes_only_the_fields_that_it_has(lab):
+    chance, fields = random.Random(1), {"who": "new", "total": 2, "version": None, "unknown": 1}
+    bodies = [
+        {"id": n}
+        | {
+            name: value
+            for name, value in fields.items()
+            if chance.random() < (0.03 if name == "unknown" else 0.6)
+        }
+        for n in range(120)
+    ]
+    responses = {}
+    for table, callers in (("together", CALLERS), ("alone", 1)):
+        await lab.database.run(
+            f"INSERT INTO {table} SELECT n, 'old', 1, 1 FROM generate_series(0, 119, 2) n"
+        )
+        responses[table] = await lab.send_all(
+            [Request(f"fields-{table}", one) for one in bodies], callers
+        )
+    assert responses["together"] == responses["alone"]
+    assert await lab.rows("together") == await lab.rows("alone")
+    assert any([await lab.was_shared(one.execution) for one in responses["together"][::3]])
 
 
 async def test_the_balances_of_late_events_add_up(lab):

@@ -101,7 +101,8 @@ def _may_share(state: ClusterState, execution: Execution, version: Version) -> b
         and state.rules_version >= _SHARING_RULES
         and execution.attempts == 1
         and not (execution.origin or execution.begins_at or execution.input.digests)
-        and execution.progress is execution.data_age is None
+        and execution.progress is None
+        and execution.data_age is None
         and not any(gate.is_gated for gate in version.gates)
     )
 

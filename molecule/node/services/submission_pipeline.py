@@ -52,6 +52,7 @@ from molecule.wire.v1 import door_pb2 as d
 
 _RESPONSE_MARGIN_MS = 250
 """The part of a call's deadline that is reserved for sending the response."""
+_AUTHORIZING_S_MAX = 0.02
 _CLIENT_BYTES_MAX = 1_024
 """The room that a request's input needs for the name of its caller."""
 
@@ -110,7 +111,7 @@ class SubmissionPipeline:
         if not self._may_join_group(request):
             return await self._submit(request, deadline_s)
         with self._groups.joining(request) as group:
-            return await self._submit(request, deadline_s, group and await group)
+            return await self._submit(request, deadline_s, None if group is None else await group)
 
     def _may_join_group(self, request: d.SubmitRequest) -> bool:
         limits, submissions = self._limits, request.submissions
@@ -134,16 +135,7 @@ class SubmissionPipeline:
     async def _accept_group(self, requests: Sequence[d.SubmitRequest]) -> list[_Accepted | None]:
         """Accept the requests that need no decision of their own."""
         accepted: list[_Accepted | None] = [None] * len(requests)
-        callers: dict[tuple[str, ...], Actor | None] = {}
-        group: dict[int, tuple[Actor, d.SubmitRequest]] = {}
-        for at, request in enumerate(requests):
-            sent = request.credentials
-            caller = sent.bearer, sent.certificate, sent.address, request.admitted
-            if caller not in callers:
-                callers[caller] = await self._actor_for_group(request)
-            if (actor := callers[caller]) is not None:
-                listener_requests.add_client(self._replica.state, request, actor)
-                group[at] = actor, request
+        group = await self._authorized(requests)
         members = list(group.values())
         if len(members) < 2 or not self._freshness.is_current():
             return accepted
@@ -156,6 +148,25 @@ class SubmissionPipeline:
             if result is not None and not _may_be_stale_refusal(result):
                 accepted[at] = [result], index
         return accepted
+
+    async def _authorized(
+        self, requests: Sequence[d.SubmitRequest]
+    ) -> dict[int, tuple[Actor, d.SubmitRequest]]:
+        """Return the requests that may stay in their group, with their callers, by position."""
+        callers: dict[tuple[str, ...], Actor | None] = {}
+        group: dict[int, tuple[Actor, d.SubmitRequest]] = {}
+        # An unknown token may need the leader or an identity provider.
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(_AUTHORIZING_S_MAX):
+                for at, request in enumerate(requests):
+                    sent = request.credentials
+                    caller = sent.bearer, sent.certificate, sent.address, request.admitted
+                    if caller not in callers:
+                        callers[caller] = await self._actor_for_group(request)
+                    if (actor := callers[caller]) is not None:
+                        listener_requests.add_client(self._replica.state, request, actor)
+                        group[at] = actor, request
+        return group
 
     async def _actor_for_group(self, request: d.SubmitRequest) -> Actor | None:
         """Return the authorized caller, unless it is refused or its token has a quota."""

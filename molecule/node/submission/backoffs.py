@@ -4,6 +4,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from molecule.cluster.state.cluster_state import Version
+from molecule.wire.v1 import worker_pb2 as w
 
 _SKIPS_MAX: Final = 256
 
@@ -44,3 +45,8 @@ class Backoffs:
         # One stalled or crashed worker abandons many runs at once, and they count as one.
         if not backoff.skips_left:
             backoff.penalty = backoff.skips_left = min(2 * backoff.penalty or 1, _SKIPS_MAX)
+
+    def record_group(self, name: tuple[str, str], version: Version, reply: w.WorkerReply) -> None:
+        """Record a shared run. It was worth its work if it has finished half of its requests."""
+        finished = sum([result.HasField("end") for result in reply.shared])
+        self.record(name, version, is_completed=0 < len(reply.shared) <= 2 * finished)

@@ -145,7 +145,7 @@ class Speculator:
                 )
                 admitted.append(at)
         reply = await self._ask(worker, request, self._limits.speculative_run_ms_max)
-        self._group_backoffs.record(name, version, is_completed=bool(reply.shared))
+        self._group_backoffs.record_group(name, version, reply)
         for at, result in zip(admitted, reply.shared, strict=False):
             if not result.HasField("end"):
                 continue

@@ -189,7 +189,7 @@ class VolatileDispatcher:
             (order.environment, order.process),
             (time.monotonic_ns() - started_ns) // 1_000,
         )
-        self._group_backoffs.record(name, version, is_completed=bool(reply.shared))
+        self._group_backoffs.record_group(name, version, reply)
         for at, (sent, shared) in enumerate(
             zip(request.shared.requests, reply.shared, strict=False)
         ):

@@ -35,11 +35,13 @@ class Outcome:
         """Add the result and the response to `end`. Return False if they need a run alone."""
         end, api = self.end, process.definition.trigger.api
         if self.documents:
-            end.result.inline = payload.encode_documents(self.documents)
-            end.documents = len(self.documents)
+            content = payload.encode_documents(self.documents)
+            if len(content) > limits.payload_inline_bytes_max:
+                return False
+            end.result.inline, end.documents = content, len(self.documents)
         if self.answer is not None:
             end.answer.CopyFrom(listener_api.encode(self.answer))
-        if end.ByteSize() > limits.payload_inline_bytes_max:
+        if end.ByteSize() > 2 * limits.payload_inline_bytes_max:
             return False  # The group must fit in one log entry.
         if api is not None and api.declares_responses:
             values = [one.value for one in self.documents]
@@ -94,8 +96,8 @@ class RequestOutcomes:
         for name in self._received.pop(step.path):
             received[number := request_of(name)] += 1
             empty[number] += name not in sources
-        chosen = self._selected.get(step.path, {})
-        selected = received if step.when is None else [chosen.get(n, 0) for n in range(self._count)]
+        chosen = self._selected.get(step.path) or Counter[int]()
+        selected = received if step.when is None else [chosen[n] for n in range(self._count)]
         self._steps[step.path] = step
         self._counts.append(list(zip(received, output, empty, selected, strict=True)))
 

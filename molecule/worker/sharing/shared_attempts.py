@@ -6,8 +6,10 @@ Invariant: every attempt that is added either has its end committed, or is start
 """
 
 import asyncio
+import time
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from typing import Final
 
 import structlog
 
@@ -21,6 +23,9 @@ from molecule.worker.sharing.shared_runner import SharedRunner, may_share
 from molecule.worker.sharing.shared_writes import SharedWrites
 
 _log = structlog.get_logger()
+
+_PAUSE_S: Final = 5.0
+"""After a slow run was abandoned, a process's attempts start alone for this long."""
 
 
 @dataclass(slots=True)
@@ -45,11 +50,12 @@ class SharedAttempts:
         self._start_alone, self._handle = start_alone, handle
         self._forming: dict[tuple[object, ...], _Group] = {}
         self._groups: dict[str, _Group] = {}
+        self._paused_until_s: dict[str, float] = {}
         self.tasks: set[asyncio.Task[None]] = set()
 
     def add(self, order: w.RunExecution) -> bool:
         """Take an order that may join others, or return False if it must start alone."""
-        if not order.may_share:
+        if not order.may_share or time.monotonic() < self._paused_until_s.get(order.process, 0):
             return False
         # `$now()` is the time of acceptance, which the requests of one log entry share.
         key = (order.version, order.environment, order.environment_digest, order.submitted_at_ms)
@@ -124,8 +130,11 @@ class SharedAttempts:
         writes = SharedWrites(orders, services.calls)
         documents = [document for (document,) in inputs]
         group.runner = SharedRunner(common, services, opened.process, documents, writes)
-        outcomes = await group.runner.run_within(services.limits.speculative_run_ms_max)
-        message, ended = w.FromWorker(), set()
+        started_s, limit_ms = time.monotonic(), services.limits.speculative_run_ms_max
+        outcomes = await group.runner.run_within(limit_ms)
+        if not outcomes and (now_s := time.monotonic()) - started_s > limit_ms / 2_000:
+            self._paused_until_s[common.process] = now_s + _PAUSE_S
+        message, ended = w.FromWorker(), set[str]()
         for number, (order, outcome) in enumerate(zip(orders, outcomes, strict=False)):
             if outcome is not None:
                 end = outcome.end
