@@ -54,7 +54,7 @@ class CallClient:
             timeout_s = deadline_s - loop.time()
         number = self._pending.next_number()
         header = REQUEST_HEADER.pack(number, method, timeout_s)
-        connection.send(request.SerializeToString(), header=header)
+        connection.send_gathered(request.SerializeToString(), header=header)
         try:
             return await self._pending.add(number, timeout_s)
         finally:

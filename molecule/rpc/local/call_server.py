@@ -31,7 +31,9 @@ async def serve_calls(
             # A reply that waits here still counts as in progress, which bounds the send buffer.
             while connection.is_congested:
                 await connection.drain()
-            connection.send(reply.SerializeToString(), header=RESPONSE_HEADER.pack(number, 0))
+            connection.send_gathered(
+                reply.SerializeToString(), header=RESPONSE_HEADER.pack(number, 0)
+            )
         except (Exception, BrokenInvariant) as error:  # noqa: BLE001  # error boundary
             send_error(
                 number, error_for_caller(Method(method).name, "gateway", error, stop_process)

@@ -23,6 +23,7 @@ WORKER_SERVICE: Final = "worker"
 HANDSHAKE_BYTES_MAX: Final = 4096
 
 _LENGTH: Final = struct.Struct("!I")
+_GATHERED_BYTES_MAX: Final = 4096
 _ENVELOPE_BYTES: Final = 1024 * 1024
 """The allowance for the other fields in a message that carries a document."""
 _UNREAD_BYTES_MAX: Final = 1024 * 1024
@@ -52,6 +53,8 @@ class FrameConnection(asyncio.Protocol):
         self._partial: list[bytes] = []
         """The received pieces of an incomplete frame."""
         self._missing_bytes = 0
+        self._is_gathering = False
+        self._gathered: list[bytes] = []
         self._unread: deque[bytes] = deque()
         self._unread_bytes = 0
         self._readable = asyncio.Event()
@@ -69,8 +72,34 @@ class FrameConnection(asyncio.Protocol):
                 f"a message of {size} bytes exceeds the local socket's limit of {self.bytes_max} "
                 "bytes; raise rpc_message_bytes_max or send less data"
             )
+        if self._gathered:
+            self._write_gathered()
         if not self._transport.is_closing():
             self._transport.writelines((_LENGTH.pack(size) + header, payload))
+
+    def send_gathered(self, payload: bytes, *, header: bytes) -> None:
+        """Send a frame at once if it is the first of this iteration of the event loop.
+
+        The small frames that follow it share one system call in the next iteration.
+        """
+        size = len(header) + len(payload)
+        if self._is_gathering and size <= _GATHERED_BYTES_MAX:
+            self._gathered += _LENGTH.pack(size), header, payload
+            return
+        self.send(payload, header=header)
+        if not self._is_gathering:
+            self._is_gathering = True
+            asyncio.get_running_loop().call_soon(self._end_gathering)
+
+    def _end_gathering(self) -> None:
+        self._is_gathering = False
+        if self._gathered:
+            self._write_gathered()
+
+    def _write_gathered(self) -> None:
+        frames, self._gathered = self._gathered, []
+        if not self._transport.is_closing():
+            self._transport.write(b"".join(frames))
 
     @property
     def is_congested(self) -> bool:
@@ -109,6 +138,8 @@ class FrameConnection(asyncio.Protocol):
 
     def close(self) -> None:
         """Close the connection. Unsent frames are dropped if the other process is not reading."""
+        if self._gathered:
+            self._write_gathered()
         if self.is_congested:
             self._transport.abort()
         else:

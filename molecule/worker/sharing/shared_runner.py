@@ -38,7 +38,7 @@ from molecule.worker.sharing.document_ids import request_of
 from molecule.worker.sharing.request_outcomes import Outcome, RequestOutcomes
 from molecule.worker.sharing.shared_writes import SharedWrites
 from molecule.worker.spilling.spill import SpilledBytes
-from molecule.worker.write_order.write_guard import WriteGuard
+from molecule.worker.write_order.write_guard import Send, WriteGuard
 
 _REFUSALS: Final = (ErrorClass.DATA, ErrorClass.PERMANENT)
 
@@ -138,19 +138,20 @@ class SharedRunner(ExecutionRunner):
         send = self._send
 
         async def send_once(item: PerformRequest, opened: OpenedProcess) -> Event:
-            event = await send(replace(item, is_shared=True), opened)
+            event = await send(item, opened)
             # Each request has retries and waits of its own, which it uses when it runs alone.
             if not (isinstance(event, RequestPerformed) or _is_refusal(event)):
                 raise Fenced
             return event
 
-        self._send = send_once
+        guarded: Send = send_once
         plans, lists = opened.process.definition.write_order, self._long_lists
         if self._writes is not None and plans.writes:
             guard = WriteGuard(
                 send_once, self._writes, plans, self._order, lists=lists, now_ms=self._now_ms
             )
-            self._send = guard.perform
+            guarded = guard.perform
+        self._send = lambda item, opened: guarded(replace(item, is_shared=True), opened)
 
     @override
     async def _run_step(self, item: RunStep) -> Event:

@@ -416,6 +416,8 @@ def _count(item: PerformRequest) -> int:
 
 
 def _is_small(item: PerformRequest) -> bool:
+    if item.is_shared:
+        return True  # A group has few requests, and each is small.
     return item.write is None and item.joint is None and _count(item) <= _INLINE_MAX
 
 

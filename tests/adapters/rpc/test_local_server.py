@@ -6,6 +6,7 @@ import stat
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, closing
 from pathlib import Path
+from unittest import mock
 
 import pytest
 
@@ -161,3 +162,20 @@ async def test_socket_of_a_living_process_is_not_taken_over(tmp_path: Path) -> N
             async with listening(path):
                 pass
         assert await said(path)
+
+
+async def test_gathered_frames_keep_their_order_and_share_a_write() -> None:
+    writes: list[bytes] = []
+    transport = mock.Mock(write=writes.append, is_closing=lambda: False)
+    transport.writelines = lambda parts: writes.append(b"".join(parts))
+    sender, receiver, received = FrameConnection(100), FrameConnection(100), []
+    for connection in (sender, receiver):
+        connection.connection_made(transport)
+    receiver.deliver_to(received.append)
+    for frame in (b"1", b"2", b"3"):
+        sender.send_gathered(frame, header=b"")
+    sender.send(b"4")
+    sender.send_gathered(b"5", header=b"")
+    await asyncio.sleep(0)
+    receiver.data_received(b"".join(writes))
+    assert (received, len(writes)) == ([b"1", b"2", b"3", b"4", b"5"], 4)
