@@ -38,7 +38,7 @@ async def client(cluster: Cluster) -> AsyncIterator[Kafka]:
 
 
 async def publish(client: Kafka, *flights: str, key: str = "UA") -> None:
-    send = f"{{type: kafka.publish, connection: k, topic: late, key: {key}}}"
+    send = f"{{type: kafka.publish, connection: k, topic: late, format: json, key: {key}}}"
     for flight in flights:
         await performed(client, send, flight, key=f"e/{flight}")
 

@@ -50,7 +50,8 @@ async def make_stream(server: Program) -> None:
 async def publish(client: Nats, *flights: str) -> None:
     for flight in flights:
         send = (
-            f"{{type: nats.publish, connection: n, subject: late.{flight}, headers: {{Seats: 7}}}}"
+            f"{{type: nats.publish, connection: n, subject: late.{flight}, format: json, "
+            "headers: {Seats: 7}}"
         )
         await performed(client, send, flight, key=f"e/{flight}")
 
@@ -180,7 +181,7 @@ async def test_a_message_with_a_header_of_the_protocols_own_is_taken_as_any_othe
 ) -> None:
     """The library takes `Status` for a word of the server, and drops the message or gives up."""
     for flight in ("UA1", "UA2"):
-        send = f"{{type: nats.publish, connection: n, subject: late.{flight}, "
+        send = f"{{type: nats.publish, connection: n, subject: late.{flight}, format: json, "
         send += "headers: {Status: late}}"
         await performed(client, send, flight, key=f"e/{flight}")
     async with running_trigger(a_trigger("nats", **TAKE), client, Cluster()) as life:
