@@ -12,6 +12,7 @@ from molecule.component.data_flow import Records
 from molecule.component.purposes import Purpose
 from molecule.definition.analysis import step_roles
 from molecule.definition.analysis.record_safety import own_source
+from molecule.definition.process import state_usage
 from molecule.definition.process.model import (
     FailureReach,
     OnError,
@@ -152,7 +153,29 @@ def _record_split(
         step_roles.delivers(one) and (_splits_fields(last) or one.may_read("parent"))
         for one in later
     )
+    uses_parent = uses_parent and not _reads_only_inner_parents(definition, last)
     return certain or (last if rejoined or uses_parent else None)
+
+
+def _reads_only_inner_parents(definition: ProcessDefinition, split: StepNode) -> bool:
+    """Return whether each later `$parent` is the input of a later split, such as one order."""
+    later = list(step_roles.after(definition.steps, split.path))
+    inner = {
+        one.path
+        for other in later
+        if _splits(other) and other.when is None
+        for one in step_roles.after(definition.steps, other.path)
+        if one.path.startswith(other.path.removesuffix(other.id))
+    }
+    readers = {one.path for one in later if _reads_parent_itself(one)}
+    return bool(readers) and readers <= inner and not any(map(_joins, later))
+
+
+def _reads_parent_itself(step: StepNode) -> bool:
+    if not step.paths:
+        return step.may_read("parent")
+    own = state_usage.expressions_in((step.when, step.config))
+    return any("parent" in one.program.names for one in own)
 
 
 def _splits_before(

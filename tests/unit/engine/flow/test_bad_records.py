@@ -238,3 +238,14 @@ def test_no_total_lacks_the_unreadable_rows_of_a_watched_file(steps, options, ma
     finish = execution.run()
     assert (len(received(execution, "save")), received(execution, "mark")) == (3, marked)
     assert (finish.failure and finish.failure.code) == (None if marked else "incomplete")
+
+
+@pytest.mark.parametrize("form", ["%s", "{id: each, type: foreach, steps: [%s]}"])
+def test_a_bad_order_fails_alone_although_the_lines_read_their_parent(run, form):
+    line = "{id: line, type: target.put, body: $parent.n}"
+    check = """{id: check, type: map, merge: true, to: {v: '$number(refused ? "x" : "1")'}}"""
+    body = form % f"{check}, {{id: lines, type: split, path: lines}}, {line}"
+    given = [one | {"lines": [{}]} for one in numbered(3, 1)]
+    execution = run(f"{{id: orders, type: split, path: orders}}, {body}", given=[{"orders": given}])
+    assert received(execution, "line") == [0, 2]
+    assert [value for _, value in letters(execution)] == [given[1]]
