@@ -75,6 +75,8 @@ class BlockRun:
         self._names = list(map(block.names_of, documents))
         self._below: dict[str, Names] = {}
         """The variables of the descendants of each document that was split."""
+        self._deleted: dict[object, tuple[tuple[str, ...], dict[tuple[str, ...], int]]] = {}
+        """For each table, the key columns of its deletion, and the input that deletes each key."""
         self._readers: dict[str, discarded_results.Readers] | None = None
 
     async def run(self) -> list[tuple[Any, FieldTypes]]:
@@ -164,6 +166,8 @@ class BlockRun:
         takes_batch = declared.looks_up_batches or (declared.writes_batches and has_results)
         if step.writes.kind is WriteKind.DELETE and len(self._indexes) > 1:
             await asyncio.to_thread(self._check_distinct_keys, step, documents)
+        elif step.writes.is_tabular and step.writes.targets in self._deleted:
+            await asyncio.to_thread(self._check_not_deleted_later, step, documents)
         if self._batches and takes_batch and len(documents) > 1:
             reply = await self._send_batch(step, documents)
             if isinstance(reply, Reply):
@@ -182,9 +186,22 @@ class BlockRun:
         """End a batch before a second version of a record, whose rows would join the first's."""
         owners: dict[tuple[str, ...], int] = {}
         for one in documents:
-            key = tuple(map(loose_text, self._single(step, one).request.body.values()))
+            match = self._single(step, one).request.body
+            key = tuple(map(loose_text, match.values()))
             if owners.setdefault(key, self._owner(one)) != self._owner(one):
                 raise self._failed(step, one, _REPEATED_KEY)
+            self._deleted[step.writes.targets] = tuple(map(str.casefold, match)), owners
+
+    def _check_not_deleted_later(self, step: StepNode, documents: list[Document]) -> None:
+        """End a batch before a document whose deletion must remove a row of an earlier one."""
+        columns, owners = self._deleted[step.writes.targets]
+        for one in documents:
+            body = self._single(step, one).request.body
+            for row in body if isinstance(body, list) else (body,):
+                values = {name.casefold(): value for name, value in row.items()}
+                key = tuple(loose_text(values.get(name)) for name in columns)
+                if (deleter := owners.get(key, -1)) > self._owner(one):
+                    raise self._failed(step, self._latest[deleter], _REPEATED_KEY)
 
     async def _send_batch(self, step: StepNode, documents: list[Document]) -> Reply | Failure:
         context = self._context(step, documents[0])

@@ -344,7 +344,7 @@ async def test_a_refill_by_a_user_with_few_privileges(db, may_delete):
 
 
 @only("postgres", "mariadb")
-@pytest.mark.parametrize("scope", ["", ", where: {n: n}", ", where: {n: n}, children: lines"])
+@pytest.mark.parametrize("scope", ["", ", where: {n: 0}", ", where: {n: n}, children: lines"])
 async def test_children_that_another_writer_may_refill_need_a_choice(db, scope):
     await add_notes(db)
     given = [{"n": 0, "lines": NEW}] if "children" in scope else NEW

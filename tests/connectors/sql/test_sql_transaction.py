@@ -93,6 +93,42 @@ async def test_the_last_version_in_a_list_replaces_the_lines(db):
     await assert_stored(db, [invoice(0, 9), invoice(1), invoice(2, 3, 4), invoice(3, 6)])
 
 
+async def test_a_deletion_removes_the_row_that_the_previous_document_has_added(db):
+    take = "{id: take, type: sql.delete, table: heads, match: id, values: {id: n}}"
+    put = "{id: put, type: sql.insert, table: heads, values: {id: n + 1, n: n}}"
+    await db.load(block(take, put), invoices(9)).outcome()
+    assert await db.run("SELECT id, n FROM heads") == [(9, 8)]
+
+
+async def test_the_rows_that_a_document_adds_to_one_table_are_consecutive(db):
+    debit = "{id: debit, type: sql.insert, table: heads, values: {n: n + 1}}"
+    credit = "{id: credit, type: sql.insert, table: heads, values: {n: -1 - n}}"
+    await db.load(block(debit, credit), invoices(3)).outcome()
+    rows = await db.run("SELECT n FROM heads ORDER BY id")
+    assert [n for (n,) in rows] == [1, -1, 2, -2, 3, -3]
+
+
+async def test_a_trigger_sees_the_earlier_documents_whole(db):
+    total = "(SELECT coalesce(sum(qty), 0) FROM items)"
+    body = f"'BEGIN new.n = {total}; RETURN new; END'"
+    on = "CREATE TRIGGER opening {} INSERT ON heads FOR EACH ROW "
+    statements = {
+        "postgres": (
+            f"CREATE OR REPLACE FUNCTION opening() RETURNS trigger LANGUAGE plpgsql AS {body}",
+            on.format("BEFORE") + "EXECUTE FUNCTION opening()",
+        ),
+        "sqlite": (
+            on.format("AFTER") + f"BEGIN UPDATE heads SET n = {total} WHERE id = new.id; END",
+        ),
+    }
+    for statement in statements.get(db.kind, (on.format("BEFORE") + f"SET new.n = {total}",)):
+        await db.run(statement)
+    given = [invoice(0, 2), invoice(1, 3), invoice(2, -1), invoice(3, 4), invoice(4, 1)]
+    outcome = await db.load(block(), given).outcome()
+    assert [one[0].value for one in outcome.dead_letters] == [given[2]]
+    assert [n for (n,) in await db.run("SELECT n FROM heads ORDER BY id")] == [0, 2, 5, 9]
+
+
 async def test_steps_between_the_writes_work_as_they_do_outside(db):
     lines = (
         f"{SPLIT}, {{id: some, type: filter, if: qty != 2}}, "

@@ -1,11 +1,11 @@
-"""Find out from the catalog whether the iterations of a loop can affect each other.
+"""Find out from the catalog whether the documents of a loop or a block affect each other.
 
 Tables are compared by their names without schema and case. Every table of that name counts, so no
 search path or second connection to the same database can hide a link.
 """
 
 from collections.abc import Collection, Sequence
-from typing import Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from molecule.component.batches.table_uses import TableUse
 from molecule.component.contract import CallContext
@@ -106,6 +106,31 @@ async def are_independent(client: Sql, uses: Sequence[TableUse], call: CallConte
     )
 
 
+async def may_run_by_step(client: Sql, operations: Sequence[Any], call: CallContext) -> bool:
+    """Return whether each write of a transaction may run for all documents before the next one."""
+    named = [(one, _tables(TableUse((one,), writes=True, is_local=True))) for one in operations]
+    deleted = {x for one, tables in named if _deletes(one) for x in tables or ()}
+    filled = [x for one, tables in named if not _deletes(one) for x in tables or ()]
+    if len(set(filled)) < len(filled):
+        return False  # The rows of one document would not get consecutive generated keys.
+    links = await _read_links(client, names := {*deleted, *filled}, call)
+    is_alone = len(operations) == 1
+    return names <= {link.table for link in links} and not any(
+        link.referred == link.table
+        or not (is_alone or (link.is_stored and not _spreads(link, deletes=link.table in deleted)))
+        for link in links
+    )
+
+
+def _deletes(operation: object) -> bool:
+    return declared_by(operation).kind is WriteKind.DELETE
+
+
+def _spreads(link: _Link, *, deletes: bool) -> bool:
+    """Return whether a write to the table may read or change other rows."""
+    return bool(link.has_triggers or link.cascades_updates or (deletes and link.cascades_deletes))
+
+
 def _is_harmless(link: _Link, use: TableUse, others: Collection[str], *, is_alone: bool) -> bool:
     """Judge a table of a step, given the tables that the other steps write."""
     if not use.writes:
@@ -113,8 +138,7 @@ def _is_harmless(link: _Link, use: TableUse, others: Collection[str], *, is_alon
     # One statement accepts a reference to a later row, which the database would refuse alone.
     if link.referred == link.table or link.referred in others:
         return False
-    deletes = any(declared_by(one).kind is WriteKind.DELETE for one in use.operations)
-    spreads = link.has_triggers or link.cascades_updates or (deletes and link.cascades_deletes)
+    spreads = _spreads(link, deletes=any(map(_deletes, use.operations)))
     return is_alone or bool(link.is_stored and not spreads)
 
 

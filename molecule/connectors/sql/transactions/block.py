@@ -63,8 +63,8 @@ _WITHOUT_TRANSACTIONS = """
             ),
             "batch": Field.choice(
                 "Whether the documents of a list share a transaction, in which each step runs for "
-                "all of them at once. With `auto`, they do if the steps only insert, upsert and "
-                "delete. Use `always` only if no document reads what another writes.",
+                "all of them at once. With `auto`, they do if that gives the same rows. "
+                "Use `always` only if no document reads what another writes.",
                 ("auto", "always", "never"),
                 default="auto",
             ),
@@ -127,6 +127,7 @@ class Transaction(CoreCapabilities, standard=True):
         is_independent = all(one.is_independent for one in members)
         batch = config.text("batch")
         self.writes_batches = batch == "always" or (batch == "auto" and is_independent)
+        self._unproven_writes = operations if batch == "auto" else []
         # A procedure's COMMIT would store the effect key early. Only a result then proves the end.
         self._stores_results = self.returns_results or not all(tables)
 
@@ -145,6 +146,7 @@ class Transaction(CoreCapabilities, standard=True):
         """Run the nested steps for the documents that are not written yet, and commit."""
         if not isinstance(request, BlockRequest):
             raise BrokenInvariant("a transaction was sent without its nested steps")
+        is_by_step = request.count == 1 or await self._may_run_by_step(client, call)
         async with client.write_transaction(call) as connection:
             await self._check_tables(client, connection)
             claims = Claims([True] * request.count)
@@ -153,7 +155,9 @@ class Transaction(CoreCapabilities, standard=True):
                 claims = await claim(client, connection, call)
             new = list(compress(range(request.count), claims.is_new))
             joined = JoinedSql(client, connection)
-            results = await request.run(joined, new)
+            results: list[TypedResult] = []
+            for together in [new] if is_by_step else ([at] for at in new):
+                results += await request.run(joined, together)
             joined.check_intact()
             if self._exactly_once and self._stores_results:
                 results = await _with_stored(client, connection, claims, results)
@@ -171,6 +175,16 @@ class Transaction(CoreCapabilities, standard=True):
             types=types,
             upcoming_types={at: own for at, (_, own) in enumerate(results) if own != types},
         )
+
+    async def _may_run_by_step(self, client: Sql, call: CallContext) -> bool:
+        if not self._unproven_writes:
+            return True
+        try:
+            return await table_links.may_run_by_step(client, self._unproven_writes, call)
+        except StepError as error:
+            if error.retryable:
+                raise
+            return False  # A catalog that cannot be read proves nothing.
 
     async def _check_tables(self, client: Sql, connection: "AsyncConnection") -> None:
         if not (isinstance(client.dialect, Mysql) and self._tables):
