@@ -46,7 +46,10 @@ READS = {
     "one": ({"result": "one"}, [query(BY_ID)]),
     "echo": ({"result": "one"}, [query(BY_ID), ECHO]),
     "strict": ({}, [query(BY_ID, rows="one")]),
-    "divides": ({"result": "one"}, [query("SELECT 100 / (:id % 7) AS part")]),
+    "divides": (
+        {"result": "one"},
+        [query("SELECT 100 / (id % 7) AS part FROM customers WHERE id = :id")],
+    ),
     "list": (
         {"result": "list"},
         [
@@ -331,6 +334,9 @@ async def test_a_tracked_webhook_that_creates_and_widens_its_table(lab):
     later = [one | {"deleted": one["id"] % 3 == 0, "total": 1} for one in bodies[:45]]
     responses, found = {}, {}
     for table, callers in (("guide_together", CALLERS), ("guide_alone", 1)):
+        await lab.send(
+            posts(table, bodies)[0]
+        )  # A missing table would stop the sharing for a time.
         responses[table] = [
             one
             for part in (bodies, later)

@@ -62,6 +62,8 @@ class OpenedProcess:
     """The number of executions and triggers that are using it."""
     succeeded_at_ms: dict[str, int] = field(default_factory=dict)
     """By step, when its latest successful request started."""
+    table_verdicts: dict[str, tuple[bool, float]] = field(default_factory=dict)
+    """By step, whether its tables let requests run together, and until when that counts."""
     checked_at_ms: dict[str, int] = field(default_factory=dict)
     """By step, when a check before a `once` request last found no outage."""
     outage_at_ms: dict[str | None, int] = field(default_factory=dict)

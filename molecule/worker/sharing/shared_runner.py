@@ -33,7 +33,7 @@ from molecule.worker.attempts.runner import ExecutionRunner, Services
 from molecule.worker.node_client import journal_encoding
 from molecule.worker.node_client.kernel_lease import Fenced
 from molecule.worker.runtime.opened_process import OpenedProcess
-from molecule.worker.sharing import shared_journal
+from molecule.worker.sharing import shared_journal, shared_tables
 from molecule.worker.sharing.document_ids import request_of
 from molecule.worker.sharing.request_outcomes import Outcome, RequestOutcomes
 from molecule.worker.sharing.shared_writes import SharedWrites
@@ -151,7 +151,17 @@ class SharedRunner(ExecutionRunner):
                 send_once, self._writes, plans, self._order, lists=lists, now_ms=self._now_ms
             )
             guarded = guard.perform
-        self._send = lambda item, opened: guarded(replace(item, is_shared=True), opened)
+
+        async def send_shared(item: PerformRequest, opened: OpenedProcess) -> Event:
+            # A paused connection must not even get a query for its catalog.
+            name = f"{self._order.environment}/{item.step.connection}"
+            if name in self._services.overrides or not await shared_tables.are_independent(
+                item, opened
+            ):
+                raise Fenced
+            return await guarded(replace(item, is_shared=True), opened)
+
+        self._send = send_shared
 
     @override
     async def _run_step(self, item: RunStep) -> Event:

@@ -1,5 +1,6 @@
 """The requests of a group keep their place in the write log, and leave it when they must."""
 
+import asyncio
 import contextlib
 import sqlite3
 
@@ -35,6 +36,7 @@ async def shop(tmp_path):
                 await node.apply(repository([process | more], connections))
 
             node.deploy, node.rows = deploy, lambda: dict(database.execute("SELECT * FROM t"))
+            node.sql = database.execute
             yield node
 
 
@@ -87,6 +89,26 @@ async def test_a_repair_does_not_undo_a_newer_shared_write(shop):
     # The table would refuse the old row again if it were sent.
     assert (await shop.read("execution", shop.started[-1].execution))["state"] == "COMPLETED"
     assert shop.rows() == {1: 5, 2: 6, 3: 7}
+
+
+async def test_rows_that_could_satisfy_each_others_foreign_keys_run_alone(shop):
+    shop.sql("CREATE TABLE tree (id INTEGER PRIMARY KEY, total INTEGER REFERENCES tree)")
+    await shop.deploy(ROW, SAVE | {"table": "tree"})
+    await shop.post_all(orders(2, 1))
+    assert len(await shop.run_assigned()) == 2
+    assert not shop.sql("SELECT * FROM tree").fetchall()
+
+
+@pytest.mark.parametrize(("source", "is_shared"), [("t", True), ("lottery", False)])
+async def test_a_view_is_read_for_each_request_alone(shop, source, is_shared):
+    shop.sql("CREATE VIEW lottery AS SELECT 1 AS id, random() AS total")
+    await shop.deploy(FIND | {"statement": f"SELECT total FROM {source} WHERE id = :id"})
+    posting = asyncio.create_task(shop.post_all([{"id": 1}] * 3, wait_ms=30_000))
+    while not (posting.done() or len(shop.unfinished()) == 3):  # noqa: ASYNC110
+        await asyncio.sleep(0.01)
+    assert posting.done() is is_shared
+    await shop.settle()
+    assert {one.state for one in await posting} == {"COMPLETED"}
 
 
 async def test_a_stop_ends_the_group_before_its_write(shop):
