@@ -159,7 +159,9 @@ class SharedRunner(ExecutionRunner):
                 item, opened
             ):
                 raise Fenced
-            return await guarded(replace(item, is_shared=True), opened)
+            # A database may keep the locks of a cancelled write until its own timeout ends it.
+            timeout_ms = min(item.timeout_ms, self._services.limits.speculative_run_ms_max * 3 // 2)
+            return await guarded(replace(item, is_shared=True, timeout_ms=timeout_ms), opened)
 
         self._send = send_shared
 
