@@ -773,11 +773,29 @@ def on_request_failed(run: Run, frame: Effects, event: RequestFailed) -> None:
     run.wants_commit = run.wants_commit or is_once or needs_fresh_reply
     # `molecule why` reads the error from the checkpoint. Only a repeated failure is worth one.
     run.wants_commit = run.wants_commit or frame.tries > 1
+    frame = _let_messages_pass(run, frame)
     if event.opened_breaker and not delay_ms:
         frame.held_at = event.opened_breaker
         waits.hold_at_gate(run, frame, reason=WaitReason.BREAKER)
     else:
         waits.hold(run, frame, until_ms=run.now_ms + delay_ms, reason=WaitReason.RETRY)
+
+
+def _let_messages_pass(run: Run, frame: Effects) -> Effects:
+    """Detach a message that must wait from those that have no order, and return its frame."""
+    is_unordered = run.process.definition.batching.sharing == "unordered"
+    if not is_unordered or frame.node.config.in_verify or frame.pages or run.load is not None:
+        return frame
+    if not in_doubt.may_detach(run, frame, frame.next):
+        return frame
+    waiter = in_doubt.detach_current(run, frame)
+    waiter.tries, waiter.retries, waiter.outage = frame.tries, frame.retries, frame.outage
+    waiter.may_be_done, waiter.waits_for_target = frame.may_be_done, frame.waits_for_target
+    # The next owner must know that the others have passed it.
+    operation_progress.count_result(run, frame)
+    operation_progress.finish_document(frame, [])
+    run.resumable.append(frame)
+    return waiter
 
 
 def _give_up(run: Run, frame: Effects, failure: Failure) -> None:

@@ -36,7 +36,7 @@ class Api:
     """Records each write that it accepts, and may lose the response to one."""
 
     def __init__(self):
-        self.writes, self.lost_at = [], 0
+        self.writes, self.lost_at, self.throttled = [], 0, None
 
     async def respond(self, request):
         if request.method == "GET":
@@ -45,6 +45,9 @@ class Api:
         body = await request.json()
         if body["is_bad"]:
             return web.json_response({}, status=422)
+        if body["n"] == self.throttled:
+            self.throttled = None
+            return web.json_response({}, status=429, headers={"Retry-After": "1"})
         self.writes.append(body)
         if len(self.writes) == self.lost_at:
             request.transport.close()
@@ -137,6 +140,22 @@ async def test_each_once_request_arrives_once_after_any_fault(tmp_path, kind):
             await check(crash_at=point)
         for point in range(1, len(written) + 1, 2):
             await check(lost_at=point)
+
+
+@pytest.mark.usefixtures("few_runs")
+@pytest.mark.parametrize("kind", ["post", "once_per"])
+async def test_a_throttled_message_lets_the_others_pass(tmp_path, kind):
+    rows = [{"id": 1, "is_bad": False}] * 14
+    async with streaming(tmp_path, kind) as stream:
+
+        async def written(**fault):
+            stream.api.throttled = len(stream.bodies) + 1
+            return (await stream.outcome(rows, **fault))[0]
+
+        order = await written()
+        assert (sorted(order), order.index(1) > order.index(6)) == (list(range(14)), True)
+        for point in range(1, min(stream.commits, 16), 3):
+            assert sorted(await written(crash_at=point)) == list(range(14)), point
 
 
 @pytest.mark.parametrize("seed", range(2))
