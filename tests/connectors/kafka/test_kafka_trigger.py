@@ -233,5 +233,5 @@ class TestConformance(BrokerConformance):
         await self.send(client, target, 0)
         await self.read(client, source, 1)
         for _ in range(8):  # The mock retains 5 MB, which is the last five of these.
-            await performed(client, self.step(target), "x" * 900_000)
+            await performed(client, self.step(target), ["x" * 900_000])
         yield kit.Gap(await self.read(client, source, 5), "offsets 1 to 3")
