@@ -7,6 +7,7 @@ unexpectedly, the benchmark fails and reports no results.
 import argparse
 import asyncio
 import contextlib
+import gc
 import json
 import os
 import signal
@@ -608,6 +609,8 @@ def main() -> int:
     """Return exit code 1 if the results are invalid. A missed goal is not an error."""
     # Treat SIGTERM like Ctrl-C, so that the nodes are stopped.
     signal.signal(signal.SIGTERM, signal.default_int_handler)
+    # A script that runs in this process must not pay for collecting the benchmarks' modules.
+    gc.freeze()
     try:
         _run(sys.argv[1:])
     except (Disturbed, installer.InstallFailed) as error:
