@@ -13,6 +13,9 @@ interface ListPage<Item> {
 type ItemOf<R extends string> = Result<"get", R> extends { items: (infer Item)[] } ? Item : never;
 export type Pages<Item> = UseInfiniteQueryResult<Item[]>;
 
+/** How long Back still finds all the pages of a list that the user had loaded. */
+const PAGES_KEPT_MS = 30 * 60_000;
+
 /** Read one page of a list. The empty cursor means the first page. */
 export function readPage<R extends Route<"get">>(
   route: R,
@@ -41,6 +44,7 @@ export function usePages<R extends Route<"get">>(
     queryFn: ({ pageParam, signal }) => read(route, target, pageParam, signal),
     initialPageParam: "",
     getNextPageParam: (page: ListPage<unknown>) => page.next,
+    gcTime: PAGES_KEPT_MS,
     select: allItems,
     ...options,
   }) as Pages<never>;

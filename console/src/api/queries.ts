@@ -9,6 +9,7 @@ import {
   useQuery,
 } from "@tanstack/react-query";
 import type { UseQueryOptions, UseQueryResult } from "@tanstack/react-query";
+import { useCallback, useRef } from "react";
 import { ApiError, request } from "./client";
 import type { Result, Route, Target } from "./client";
 import { SITE } from "./site";
@@ -66,10 +67,26 @@ export const POLL_MS = 5_000;
 /** Options for a read whose changes no event announces, such as the reports of sites. */
 export const POLLED = { refetchInterval: POLL_MS };
 
-/** Wrap a change, so that all reads on the page are refreshed after it. */
+/** Wrap a change, so that it is not sent again while it runs, and all reads are refreshed after it. */
 export function useAction<Value, Input = void>(run: (input: Input) => Promise<Value>) {
-  return useMutation({
+  // `isPending` reaches the button only with the next render, and a second Enter can be faster.
+  const running = useRef(new Set<Input>());
+  const mutation = useMutation({
     mutationFn: run,
-    onSettled: () => void queryClient.invalidateQueries(),
+    onSettled: (_value, _error, input) => {
+      running.current.delete(input);
+      void queryClient.invalidateQueries();
+    },
   });
+  const start = mutation.mutate;
+  const mutate = useCallback<typeof start>(
+    (...parameters) => {
+      const input = parameters[0] as Input;
+      if (running.current.has(input)) return;
+      running.current.add(input);
+      start(...parameters);
+    },
+    [start],
+  );
+  return { ...mutation, mutate };
 }

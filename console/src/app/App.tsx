@@ -8,6 +8,7 @@ import { SITE } from "@/api/site";
 import { EmptyState, LinkButton, Loaded, Loading, Page, Toasts } from "@/ui";
 import { ErrorBoundary } from "./ErrorBoundary";
 import { accessOf } from "./forgetting";
+import { LeaveGuard } from "./LeaveGuard";
 import { SectionPages } from "./Navigation";
 import { PAGES } from "./pages";
 import type { PageDefinition } from "./pages";
@@ -60,6 +61,7 @@ export function App() {
           </Route>
         </Switch>
       </Suspense>
+      <LeaveGuard />
       <Toasts />
     </CallerContext>
   );

@@ -1,11 +1,13 @@
 import { LogOut, Monitor, Moon, Sun } from "lucide-react";
-import { useEffect, useRef, useState } from "react";
+import { useRef, useState } from "react";
 import type { ReactNode } from "react";
 import { Link, useLocation } from "wouter";
 import { request } from "@/api/client";
 import { SITE } from "@/api/site";
 import { IconButton, toast } from "@/ui";
+import { usePageScroll } from "@/ui/history";
 import { forgetDrafts } from "./forgetting";
+import { confirmLeaving } from "./LeaveGuard";
 import { LiveIndicator, OutOfDateNotice, useLiveStatus } from "./LiveIndicator";
 import { Navigation } from "./Navigation";
 import { SearchBox } from "./search/SearchBox";
@@ -23,13 +25,7 @@ export function Shell({ children }: { children: ReactNode }) {
   const [location] = useLocation();
   const status = useLiveStatus();
   const main = useRef<HTMLElement>(null);
-  const shown = useRef(location);
-  useEffect(() => {
-    if (shown.current === location) return;
-    shown.current = location;
-    main.current?.focus();
-    main.current?.scrollTo(0, 0);
-  }, [location]);
+  usePageScroll(main, location);
   return (
     <div className={styles.shell}>
       <header className={styles.sidebar}>
@@ -79,7 +75,9 @@ function Account() {
           setTheme(next);
         }}
       />
-      {caller.session && <IconButton icon={LogOut} label="Sign out" onClick={signOut} />}
+      {caller.session && (
+        <IconButton icon={LogOut} label="Sign out" onClick={() => confirmLeaving(signOut)} />
+      )}
     </div>
   );
 }

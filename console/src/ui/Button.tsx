@@ -1,6 +1,6 @@
 import type { LucideIcon } from "lucide-react";
 import { useContext, useId } from "react";
-import type { ComponentProps, ReactNode } from "react";
+import type { ComponentProps, MouseEvent, ReactNode } from "react";
 import { Focusable, Tooltip, TooltipTrigger } from "react-aria-components";
 import { Link } from "wouter";
 import { isOffered, whyDenied } from "@/api/permissions";
@@ -30,6 +30,13 @@ export function Button(props: ButtonProps) {
   if (need && caller && !isOffered(caller, need)) return null;
   const reason = (need && caller && whyDenied(caller, need)) || disabledReason;
   const isDisabled = Boolean(disabled || reason || busy);
+  // People click icons such as Undo and Zoom in quick succession, and those send nothing.
+  const isRepeatable = !children && !need && busy === undefined;
+  function click(event: MouseEvent<HTMLButtonElement>) {
+    // The second half of a double click may also land on a button that has only just appeared.
+    if (isDisabled || (event.detail > 1 && !isRepeatable)) event.preventDefault();
+    else onClick?.(event);
+  }
   // `aria-disabled` keeps the button focusable, so that keyboard users can read the reason.
   const button = (
     <button
@@ -40,7 +47,7 @@ export function Button(props: ButtonProps) {
       aria-disabled={isDisabled || undefined}
       aria-busy={busy || undefined}
       aria-describedby={reason ? reasonId : undefined}
-      onClick={isDisabled ? (event) => event.preventDefault() : onClick}
+      onClick={click}
       {...attributes}
     >
       {Icon && <Icon size={15} aria-hidden />}

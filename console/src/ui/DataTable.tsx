@@ -3,6 +3,7 @@ import { useState } from "react";
 import type { ReactNode } from "react";
 import { Button } from "./Button";
 import { formatCount } from "./format";
+import { usePosition } from "./history";
 import styles from "./Paged.module.css";
 
 /** Rendering thousands of rows at once takes seconds. */
@@ -32,7 +33,7 @@ interface Props<Row> {
 export function DataTable<Row>(props: Props<Row>) {
   const { label, rows, rowKey, empty, sort, onSort } = props;
   const columns = props.columns.filter(({ isHidden }) => !isHidden);
-  const [shown, setShown] = useState(ROWS_AT_ONCE);
+  const [shown, setShown] = usePosition(`rows of ${label}`, ROWS_AT_ONCE);
   const [count, setCount] = useState(rows.length);
   if (count !== rows.length) {
     setCount(rows.length);

@@ -1,5 +1,5 @@
 import { X } from "lucide-react";
-import { useState } from "react";
+import { createContext, useCallback, useContext, useState } from "react";
 import type { ReactNode } from "react";
 import { Dialog as AriaDialog, Heading, Modal, ModalOverlay } from "react-aria-components";
 import { hubFields } from "@/api/fanout";
@@ -11,28 +11,84 @@ import { siteList } from "./siteNames";
 import { ErrorNotice } from "./status";
 import { toast } from "./Toasts";
 import type { ToastLink } from "./Toasts";
+import { InputScope, InputScopeContext, useUnsaved } from "./unsaved";
 
 interface DialogProps {
   title: string;
   size?: "normal" | "wide" | "full";
+  /** Whether closing loses input. By default, it does if the user has changed a visible field. */
+  isUnsaved?: boolean;
   onClose: () => void;
   children: ReactNode;
 }
 
-/** A modal dialog, which is open for as long as it is rendered. */
-export function Dialog({ title, size, onClose, children }: DialogProps) {
+const DismissContext = createContext(() => {});
+
+/** A modal dialog, which is open for as long as it is rendered. It asks before it loses input. */
+export function Dialog({ title, size, isUnsaved, onClose, children }: DialogProps) {
+  const [scope] = useState(() => new InputScope());
+  const [isAsking, setAsking] = useState(false);
+  const dismiss = () => (scope.isUnsaved ? setAsking(true) : onClose());
+  const watch = useCallback((element: HTMLElement | null) => scope.watch(element), [scope]);
   return (
-    <ModalOverlay isOpen onOpenChange={onClose} className="overlay">
+    <ModalOverlay isOpen onOpenChange={dismiss} className="overlay">
       <Modal className="dialog" data-size={size}>
-        <AriaDialog>
+        <AriaDialog ref={watch}>
           <div className="row spread">
             <Heading slot="title">{title}</Heading>
-            <Button variant="quiet" icon={X} aria-label="Close" data-icon-only onClick={onClose} />
+            <Button variant="quiet" icon={X} aria-label="Close" data-icon-only onClick={dismiss} />
           </div>
-          {children}
+          <InputScopeContext value={scope}>
+            <Unsaved isUnsaved={isUnsaved} />
+            <DismissContext value={dismiss}>{children}</DismissContext>
+          </InputScopeContext>
+          {isAsking && (
+            <DiscardDialog
+              onKeep={() => setAsking(false)}
+              onDiscard={() => {
+                setAsking(false);
+                onClose();
+              }}
+            >
+              Your changes in “{title}” have not been saved.
+            </DiscardDialog>
+          )}
         </AriaDialog>
       </Modal>
     </ModalOverlay>
+  );
+}
+
+function Unsaved({ isUnsaved }: Pick<DialogProps, "isUnsaved">) {
+  useUnsaved(isUnsaved);
+  return null;
+}
+
+/** The Cancel button of a large editor. Like Escape, it asks before it discards input. */
+export function CancelButton() {
+  return <Button onClick={useContext(DismissContext)}>Cancel</Button>;
+}
+
+interface DiscardProps {
+  onKeep: () => void;
+  onDiscard: () => void;
+  /** What would be lost. */
+  children: ReactNode;
+}
+
+export function DiscardDialog({ onKeep, onDiscard, children }: DiscardProps) {
+  return (
+    <Dialog title="Discard your changes?" onClose={onKeep}>
+      <p>{children}</p>
+      <div className="row end">
+        <Button autoFocus onClick={onKeep}>
+          Keep editing
+        </Button>
+        <Button variant="danger" onClick={onDiscard}>
+          Discard
+        </Button>
+      </div>
+    </Dialog>
   );
 }
 

@@ -3,7 +3,7 @@ export type { Tone } from "./Badge";
 export { Button, IconButton, LinkButton } from "./Button";
 export { DataTable } from "./DataTable";
 export type { Column } from "./DataTable";
-export { ActionButton, ActionDialog, Dialog } from "./Dialog";
+export { ActionButton, ActionDialog, CancelButton, Dialog } from "./Dialog";
 export { EnvironmentSelect } from "./EnvironmentSelect";
 export { Checkbox, Field, Select, TextArea, TextField } from "./fields";
 export { Card, Facts, Page, Stat } from "./layout";
@@ -20,4 +20,5 @@ export {
 export { Tabs } from "./Tabs";
 export { Time, useNow } from "./Time";
 export { toast, Toasts } from "./Toasts";
+export { useUnsaved } from "./unsaved";
 export { useUrlState } from "./useUrlState";

@@ -1,8 +1,9 @@
 import { ChevronRight } from "lucide-react";
-import type { ReactNode } from "react";
+import type { MouseEvent, ReactNode } from "react";
 import { Link } from "wouter";
 import { SITE } from "@/api/site";
 import type { Tone } from "./Badge";
+import { isPreviousPage } from "./history";
 import { UnansweredSites } from "./status";
 
 interface PageProps {
@@ -19,6 +20,13 @@ interface PageProps {
   children: ReactNode;
 }
 
+/** Go back to the list that the user came from, because a new visit would lose its filters. */
+function returnIfPrevious(event: MouseEvent<HTMLAnchorElement>) {
+  if (!isPreviousPage(event.currentTarget)) return;
+  event.preventDefault();
+  history.back();
+}
+
 export function Page(props: PageProps) {
   const { title, status, description, parent, actions, fill, coversSites, children } = props;
   return (
@@ -29,7 +37,9 @@ export function Page(props: PageProps) {
           <div className="row">
             {parent && (
               <span className="page-parent">
-                <Link href={parent.href}>{parent.label}</Link>
+                <Link href={parent.href} onClick={returnIfPrevious}>
+                  {parent.label}
+                </Link>
                 <ChevronRight size={16} aria-hidden />
               </span>
             )}

@@ -5,6 +5,7 @@ import type { KeyboardEvent } from "react";
 import { useLocation } from "wouter";
 import { queryClient } from "@/api/queries";
 import { useSettled } from "@/designer/forms/useSettled";
+import { confirmLeaving } from "../LeaveGuard";
 import styles from "./SearchBox.module.css";
 import { useSearchQueries } from "./sources";
 
@@ -38,7 +39,7 @@ export function SearchBox() {
   }
   function open(href: string) {
     type("");
-    navigate(href);
+    confirmLeaving(() => navigate(href));
     document.getElementById("main")?.focus();
   }
   async function openFirst() {

@@ -77,7 +77,7 @@ export function Picker({ title, placeholder, choices, onClose, ...props }: Props
   const [query, setQuery] = useState(props.initialQuery ?? "");
   const groups = search(choices, query);
   return (
-    <Dialog title={title} onClose={onClose}>
+    <Dialog title={title} isUnsaved={false} onClose={onClose}>
       <Autocomplete inputValue={query} onInputChange={setQuery}>
         <TextField className="field" aria-label="Search" autoFocus>
           <Input placeholder={placeholder} />

@@ -2,8 +2,7 @@ import { useMutation } from "@tanstack/react-query";
 import { Upload } from "lucide-react";
 import { useRef, useState } from "react";
 import type { ReactNode } from "react";
-import { Button, Dialog, ErrorNotice, Notice, TextField } from "@/ui";
-import { DiscardDialog } from "../DiscardDialog";
+import { Button, CancelButton, Dialog, ErrorNotice, Notice, TextField } from "@/ui";
 import { parseCsv, writeCsv } from "./csv";
 import type { Rows } from "./csv";
 import { cleaned, findProblem, padded, TABLE_NAME } from "./grid";
@@ -47,7 +46,6 @@ export default function TableDialog(props: Props) {
   });
   const [rows, setRows] = useState(initial);
   const [isChecked, setChecked] = useState(false);
-  const [isConfirming, setConfirming] = useState(false);
   const input = useRef<HTMLInputElement>(null);
   const upload = useMutation({
     mutationFn: readTableFile,
@@ -59,9 +57,13 @@ export default function TableDialog(props: Props) {
   });
   const save = useMutation({ mutationFn: async () => onSave(name, writeCsv(cleaned(rows))) });
   const [nameProblem, problem] = [table ? "" : checkName(name, taken), findProblem(rows)];
-  const close = () => (rows === initial ? onClose() : setConfirming(true));
   return (
-    <Dialog title={table ? `Edit table ${name}` : "New lookup table"} size="wide" onClose={close}>
+    <Dialog
+      title={table ? `Edit table ${name}` : "New lookup table"}
+      size="wide"
+      isUnsaved={rows !== initial || undefined}
+      onClose={onClose}
+    >
       <div className={styles.settings}>
         {!table && (
           <TextField
@@ -108,7 +110,7 @@ export default function TableDialog(props: Props) {
       {isChecked && problem && <Notice tone="danger">{problem}</Notice>}
       <ErrorNotice error={save.error} />
       <div className="row end">
-        <Button onClick={close}>Cancel</Button>
+        <CancelButton />
         <Button
           variant="primary"
           busy={save.isPending}
@@ -117,11 +119,6 @@ export default function TableDialog(props: Props) {
           {confirm}
         </Button>
       </div>
-      {isConfirming && (
-        <DiscardDialog onKeep={() => setConfirming(false)} onDiscard={onClose}>
-          The changes to this table have not been saved.
-        </DiscardDialog>
-      )}
     </Dialog>
   );
 }

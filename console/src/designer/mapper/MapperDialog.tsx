@@ -1,7 +1,7 @@
 import { useEffect, useEffectEvent, useMemo, useState } from "react";
 import { valueAt } from "@/process/document";
 import { Button, Checkbox, Dialog } from "@/ui";
-import { DiscardDialog } from "../DiscardDialog";
+import { DiscardDialog } from "@/ui/Dialog";
 import type { Placement } from "../forms/context";
 import type { OnChange } from "../forms/editors";
 import { useSamples, useStepSample } from "../samples/SampleProvider";
@@ -68,6 +68,7 @@ export default function MapperDialog({
   });
   useEffect(() => saveEdit(), [root, merge]);
 
+  // The draft keeps unapplied edits when the user leaves the page, so only closing loses them.
   const close = () => (isChanged ? setConfirming(true) : onClose());
   const apply = () => {
     save(root);
@@ -80,7 +81,12 @@ export default function MapperDialog({
     onClose();
   };
   return (
-    <Dialog title={`Map data: ${String(step.label ?? step.id ?? "")}`} size="full" onClose={close}>
+    <Dialog
+      title={`Map data: ${String(step.label ?? step.id ?? "")}`}
+      size="full"
+      isUnsaved={false}
+      onClose={close}
+    >
       <Mapper {...{ history, step, settings, neighbours, placement, addsCombine }} onApply={apply}>
         <Checkbox label="Keep unmapped input fields" checked={merge} onChange={setMerge} />
         <Button onClick={close}>Cancel</Button>

@@ -119,7 +119,11 @@ export function RuleTable({ rules, recordNames, owner, path, onChange }: Props) 
         ]}
       />
       {open && (
-        <Dialog title={`Field ${open.name}`} onClose={() => setOpenName(undefined)}>
+        <Dialog
+          title={`Field ${open.name}`}
+          isUnsaved={false}
+          onClose={() => setOpenName(undefined)}
+        >
           <Settings
             fields={DETAILS}
             path={[...path, open.lists[0]!, open.name]}

@@ -46,7 +46,7 @@ export default function SyncDialog({ step, onChange, onClose }: Props) {
     setTab(String(names.length));
   }
   return (
-    <Dialog title="Set up the sync" size="full" onClose={onClose}>
+    <Dialog title="Set up the sync" isUnsaved={false} size="full" onClose={onClose}>
       {/* The editor behind the dialog has shortcuts of its own. */}
       <div
         className={styles.body}

@@ -1,6 +1,5 @@
 import { useMemo, useState } from "react";
-import { Button, Dialog } from "@/ui";
-import { DiscardDialog } from "../DiscardDialog";
+import { CancelButton, Dialog } from "@/ui";
 import { Mapper } from "../mapper/Mapper";
 import { newTarget, withShape } from "../mapper/mapping";
 import { writeStep } from "../mapper/mapStep";
@@ -40,10 +39,8 @@ export function SyncMapper({ name, rules, source, target, onApply, onClose }: Pr
   const [documents] = useState(() => source.samples.map((value) => ({ value })));
   const history = useHistory(() => withShape(toTree(rules), neighbours.target));
   const settings = useMemo(() => writeStep({}, history.value), [history.value]);
-  const [isConfirming, setConfirming] = useState(false);
-  const close = () => (history.undo ? setConfirming(true) : onClose());
   return (
-    <Dialog title={`Map fields: ${name}`} size="full" onClose={close}>
+    <Dialog title={`Map fields: ${name}`} size="full" isUnsaved={!!history.undo} onClose={onClose}>
       <StepInput documents={documents}>
         <Mapper
           {...{ history, settings, neighbours }}
@@ -59,14 +56,9 @@ export function SyncMapper({ name, rules, source, target, onApply, onClose }: Pr
             onClose();
           }}
         >
-          <Button onClick={close}>Cancel</Button>
+          <CancelButton />
         </Mapper>
       </StepInput>
-      {isConfirming && (
-        <DiscardDialog onKeep={() => setConfirming(false)} onDiscard={onClose}>
-          The changes to this mapping have not been applied to the sync.
-        </DiscardDialog>
-      )}
     </Dialog>
   );
 }

@@ -97,7 +97,11 @@ function RunDialog({ environment, process, onClose }: Scope & { onClose: () => v
   });
 
   return (
-    <Dialog title={isFixed ? `Run ${choice}` : "Run a process"} onClose={onClose}>
+    <Dialog
+      title={isFixed ? `Run ${choice}` : "Run a process"}
+      isUnsaved={run.isSuccess ? false : undefined}
+      onClose={onClose}
+    >
       <form
         className="stack"
         onSubmit={(event) => {

@@ -180,6 +180,7 @@ export function ImportApiDialog(props: Props) {
       <Dialog
         title="Import an API"
         size={result.hasNewConnection || result.proposals?.length ? "wide" : "normal"}
+        isUnsaved={false}
         onClose={props.onClose}
       >
         <Imported {...props} result={result} onBack={upload.reset} confirm={confirm} />

@@ -22,7 +22,7 @@ export function ValuesButton({ workspace }: { workspace: Workspace }) {
       icon={SlidersHorizontal}
       need={{ permission: "draft.save", environment, process }}
       dialog={(onClose) => (
-        <Dialog title="Environment values" onClose={onClose}>
+        <Dialog title="Environment values" isUnsaved={false} onClose={onClose}>
           <p className="muted">
             Deploying the draft sets these for all processes in {environment}.
           </p>

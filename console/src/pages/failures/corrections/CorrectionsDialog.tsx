@@ -5,7 +5,7 @@ import { request } from "@/api/client";
 import { READ_ONCE, useAction } from "@/api/queries";
 import { Guarded } from "@/pages/executions/cells";
 import { executionHref } from "@/pages/executions/links";
-import { Button, Card, DataTable, Dialog, ErrorNotice, Loaded, TextField } from "@/ui";
+import { Button, Card, DataTable, Dialog, ErrorNotice, Loaded, TextField, useUnsaved } from "@/ui";
 import type { Column } from "@/ui";
 import { plural } from "@/ui/format";
 import { ErrorText } from "../Advice";
@@ -53,6 +53,7 @@ function Grid({ rows }: { rows: Row[] }) {
   const changed = rows.filter(
     (row) => isEdited(row, edits[idOf(row)]) && !outcomes[idOf(row)]?.execution,
   );
+  useUnsaved(changed.length > 0);
   const ready = changed.filter((row) => outcomes[idOf(row)]?.state === "planned");
   const isPlanned = ready.length > 0 && changed.every((row) => outcomes[idOf(row)]);
   const report = (row: Row, outcome?: Outcome) =>

@@ -5,6 +5,7 @@ import { request } from "@/api/client";
 import { POLLED, useAction, useRead } from "@/api/queries";
 import { SearchFilter } from "@/pages/executions/filters";
 import { Button, Card, EmptyState, ErrorNotice, Loaded, Page, Tabs, useUrlState } from "@/ui";
+import { useUnsaved } from "@/ui";
 import { DialogButton } from "@/ui/DialogButton";
 import { download } from "@/ui/download";
 import { plural } from "@/ui/format";
@@ -81,6 +82,7 @@ function Tables({ table }: { table: SiteTable }) {
   );
   const settings = <SettingsGrid {...{ table, rows, empty, edits }} onEdit={setEdits} />;
   const count = countEdits(edits);
+  useUnsaved(count > 0);
   return (
     <>
       <div className="filters" role="search">

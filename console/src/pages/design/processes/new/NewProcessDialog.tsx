@@ -8,7 +8,7 @@ import { secretsStored, watchNewSecrets } from "@/pages/connections/form/secrets
 import { ensureEnvironment } from "@/pages/environments/NewEnvironment";
 import { TEMPLATES } from "@/templates/catalog";
 import type { Template } from "@/templates/catalog";
-import { Button, Dialog, ErrorNotice, Loaded, Select, TextField } from "@/ui";
+import { Button, Dialog, ErrorNotice, Loaded, Select, TextField, useUnsaved } from "@/ui";
 import { NAME, NAME_RULE, without } from "../../files";
 import type { Files } from "../../files";
 import { templateExamples } from "../../templateExamples";
@@ -76,6 +76,7 @@ function NewProcessForm({ environments, ...props }: Props & { environments: stri
   const [isConnecting, setConnecting] = useState(false);
   /** The choices that the connection forms were opened for. Going back keeps their entries. */
   const [opened, setOpened] = useState("");
+  useUnsaved(opened ? true : undefined);
   const [environment, process] = [chosen || typed, typedName ?? template.id];
   const subject = { environment, process, owner };
   const choices = [template.id, environment, process].join(" ");
