@@ -59,3 +59,12 @@ export function useUnansweredSites(route?: string): SiteError[] {
   });
   return JSON.parse(json) as SiteError[];
 }
+
+/** Return whether the page's read of a route combines a hub with its sites. */
+export function useIsFromSites(route: string): boolean {
+  return useSyncExternalStore(cache.subscribe, () =>
+    cache
+      .findAll({ type: "active", queryKey: [route] })
+      .some(({ state }) => isFromSites(state.data)),
+  );
+}

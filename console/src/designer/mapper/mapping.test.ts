@@ -212,3 +212,15 @@ test("a schema's required fields are counted, also through recursive references"
   expect(missing({})).toEqual(["total", "id"]);
   expect(missing({ total: "1", address: { city: "c" } }, ["id"])).toEqual(["address.zip"]);
 });
+
+test("a renamed field keeps its position", () => {
+  const to = { id: "number", name: "customer", city: "town" };
+  const root = readMapping(to);
+  const renamed = (change: object) => ({
+    ...root,
+    children: root.children.with(1, { ...root.children[1]!, name: "buyer", ...change }),
+  });
+  for (const edited of [renamed({}), renamed({ expression: "company" })]) {
+    expect(Object.keys(updateMapping(to, edited) as object)).toEqual(["id", "buyer", "city"]);
+  }
+});

@@ -150,7 +150,12 @@ function keepUnchanged(original: unknown, before: unknown, after: unknown): unkn
     const edited = now.get(key);
     now.delete(key);
     if (JSON.stringify(was.get(key)) === JSON.stringify(edited)) return [[written, value]];
-    return edited === undefined ? [] : [[key, keepUnchanged(value, was.get(key), edited)]];
+    if (edited !== undefined) return [[key, keepUnchanged(value, was.get(key), edited)]];
+    // A renamed entry is the next one that is left, and takes the position of its former name.
+    const [next] = now;
+    if (!next || was.has(next[0])) return [];
+    now.delete(next[0]);
+    return [next];
   });
   return Object.fromEntries([...entries, ...now]);
 }
@@ -160,6 +165,14 @@ function inOrderOf(original: Target | undefined, field: Target): Target {
   const known = original?.children ?? [];
   if (!known.length) return field;
   const ranks = new Map(known.map(({ name }, at) => [name, at]));
+  for (const [at, former] of known.entries()) {
+    if (findField(field, [former.name])) continue;
+    const added = field.children.filter((child) => isMapped(child) && !ranks.has(child.name));
+    const renamed =
+      added.find((child) => writeValue(child) === writeValue(former)) ??
+      added.find((child) => child === field.children[at]);
+    if (renamed) ranks.set(renamed.name, at);
+  }
   const rank = ({ name }: Target) => ranks.get(name) ?? known.length;
   const children = field.children.toSorted((a, b) => rank(a) - rank(b));
   return { ...field, children: children.map((child) => inOrderOf(known[rank(child)], child)) };

@@ -1,7 +1,9 @@
+import { useEffect, useRef, useState } from "react";
 import type { Schema } from "@/api/client";
 import { useAll } from "@/api/paging";
+import { useRead } from "@/api/queries";
 import { useCaller, useCan } from "@/app/session";
-import { Select, TextField } from "@/ui";
+import { Checkbox, Select, TextField } from "@/ui";
 
 export type ScopedRole = Schema<"RoleScopeShape">;
 
@@ -45,10 +47,7 @@ export function RoleFields({ value, onChange, allowsNone }: Props) {
       />
       {value.role && (
         <>
-          <TextField
-            label="Environments"
-            hint="A name such as prod, or * for all."
-            required
+          <EnvironmentField
             value={value.environment}
             onChange={(environment) => onChange({ ...value, environment })}
           />
@@ -60,6 +59,38 @@ export function RoleFields({ value, onChange, allowsNone }: Props) {
             onChange={(process) => onChange({ ...value, process })}
           />
         </>
+      )}
+    </>
+  );
+}
+
+/** Refuse a name that no environment has, because a role for a mistyped one allows nothing. */
+function EnvironmentField({ value, onChange }: { value: string; onChange(name: string): void }) {
+  const enabled = useCan()({ permission: "environment.list", anywhere: true });
+  const names = useRead("/environments", {}, { enabled }).data?.items.map(
+    (each) => each.environment,
+  );
+  const [planned, setPlanned] = useState<string>();
+  const isUnknown = !!names && !!value && !value.includes("*") && !names.includes(value);
+  const similar = names?.find((name) => name.toLowerCase() === value.trim().toLowerCase());
+  const advice = similar ? `Did you mean ${similar}?` : "Check the name.";
+  const error = isUnknown && planned !== value ? `There is no environment ${value}. ${advice}` : "";
+  const ref = useRef<HTMLInputElement>(null);
+  useEffect(() => ref.current?.setCustomValidity(error), [error]);
+  return (
+    <>
+      <TextField
+        {...{ ref, value, onChange, error }}
+        label="Environments"
+        hint="A name such as prod, or * for all."
+        required
+      />
+      {isUnknown && (
+        <Checkbox
+          label="It will be created later"
+          checked={planned === value}
+          onChange={(checked) => setPlanned(checked ? value : undefined)}
+        />
       )}
     </>
   );

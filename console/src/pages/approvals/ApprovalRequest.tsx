@@ -3,7 +3,18 @@ import { ApiError, request } from "@/api/client";
 import type { Schema } from "@/api/client";
 import { READ_ONCE, useAction, useRead } from "@/api/queries";
 import { useCan } from "@/app/session";
-import { Button, Checkbox, ErrorNotice, Facts, Loaded, Notice, TextArea, Time, toast } from "@/ui";
+import {
+  Button,
+  Checkbox,
+  ErrorNotice,
+  Facts,
+  Loaded,
+  Notice,
+  TextArea,
+  Time,
+  toast,
+  useUnsaved,
+} from "@/ui";
 import { capitalize } from "@/ui/format";
 import styles from "./ApprovalRequest.module.css";
 
@@ -122,6 +133,7 @@ interface FormProps {
 
 function DecisionForm({ approval, onDecided, onConflict }: FormProps) {
   const [comment, setComment] = useState("");
+  useUnsaved(comment !== "");
   const [decidesUnseen, setDecidesUnseen] = useState(false);
   const can = useCan();
   const scope = { environment: approval.environment ?? "", process: approval.process ?? "" };

@@ -57,7 +57,7 @@ export function ErrorCell(props: { step?: string | null; code?: string | null; t
         {props.step && props.code && " · "}
         <code>{props.code}</code>
       </span>
-      <small className="truncate" title={text}>
+      <small title={text}>
         <Guarded text={text} />
       </small>
     </span>

@@ -37,7 +37,7 @@ export function NextStep(props: Props) {
     return (
       <div className={styles.compactNextStep}>
         <Action {...props} />
-        <small>{text}</small>
+        <small title={withControlNames(step.text)}>{text}</small>
       </div>
     );
   }

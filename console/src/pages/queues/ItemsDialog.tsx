@@ -2,23 +2,26 @@ import { Link } from "wouter";
 import type { Schema } from "@/api/client";
 import { usePages } from "@/api/paging";
 import { READ_ONCE } from "@/api/queries";
-import { HUB } from "@/api/site";
 import { DataTable, Dialog, JsonView, Masked, Time } from "@/ui";
 import { Paged } from "@/ui/Paged";
 
-type Queue = Schema<"QueueShape">;
+interface Props {
+  queue: Schema<"QueueShape">;
+  /** At a hub, the cluster that holds the queue. */
+  site?: string;
+}
 
-export function ItemsDialog({ queue, onClose }: { queue: Queue; onClose: () => void }) {
+export function ItemsDialog({ queue, site, onClose }: Props & { onClose: () => void }) {
   return (
     <Dialog title={`Items in ${queue.collects || queue.queue}`} size="wide" onClose={onClose}>
       <Masked what="items" environment={queue.environment}>
-        <Items queue={queue} />
+        <Items queue={queue} site={site} />
       </Masked>
     </Dialog>
   );
 }
 
-function Items({ queue: { environment, queue, site = HUB } }: { queue: Queue }) {
+function Items({ queue: { environment, queue }, site }: Props) {
   const target = { path: { environment, queue }, query: { limit: 20 }, site };
   const query = usePages("/queues/{environment}/{queue}", target, READ_ONCE);
   return (

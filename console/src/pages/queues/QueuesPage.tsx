@@ -2,6 +2,7 @@ import { ListOrdered } from "lucide-react";
 import { useState } from "react";
 import { request } from "@/api/client";
 import type { Schema } from "@/api/client";
+import { useIsFromSites } from "@/api/fanout";
 import { usePages } from "@/api/paging";
 import { HUB, isAlias } from "@/api/site";
 import { SiteSharing } from "@/pages/sites/SiteSharing";
@@ -19,6 +20,8 @@ export default function QueuesPage() {
   const [environment] = useUrlState("environment");
   const [opened, setOpened] = useState<Queue>();
   const query = usePages("/queues", { query: { environment } });
+  // A row shows one cluster's items, so a hub's purge must not reach its sites.
+  const ownSite = useIsFromSites("/queues") ? HUB : undefined;
   return (
     <Page
       coversSites
@@ -54,7 +57,9 @@ export default function QueuesPage() {
                 {
                   header: "Actions",
                   kind: "actions",
-                  cell: (row) => <Actions queue={row} onOpen={() => setOpened(row)} />,
+                  cell: (row) => (
+                    <Actions queue={row} site={row.site ?? ownSite} onOpen={() => setOpened(row)} />
+                  ),
                 },
               ]}
               empty={
@@ -69,7 +74,11 @@ export default function QueuesPage() {
       </Card>
       {opened && (
         <SiteSharing of={opened}>
-          <ItemsDialog queue={opened} onClose={() => setOpened(undefined)} />
+          <ItemsDialog
+            queue={opened}
+            site={opened.site ?? ownSite}
+            onClose={() => setOpened(undefined)}
+          />
         </SiteSharing>
       )}
     </Page>
@@ -101,7 +110,7 @@ function State({ queue }: { queue: Queue }) {
   );
 }
 
-function Actions({ queue, onOpen }: { queue: Queue; onOpen: () => void }) {
+function Actions({ queue, site, onOpen }: { queue: Queue; site?: string; onOpen: () => void }) {
   const { environment, queue: name, paused } = queue;
   const action = (verb: "pause" | "resume" | "purge", label: string) => ({
     small: true,
@@ -112,8 +121,7 @@ function Actions({ queue, onOpen }: { queue: Queue; onOpen: () => void }) {
       request("post", `/queues/{environment}/{name}/${verb}`, {
         path: { environment, name },
         body: { reason },
-        // The row shows one cluster's items, so a purge must not reach the others.
-        site: queue.site ?? HUB,
+        site,
       }),
   });
   const waiting = queue.items - queue.taken;

@@ -1,4 +1,4 @@
-import { useEffect, useMemo, useState } from "react";
+import { useEffect, useEffectEvent, useMemo, useRef, useState } from "react";
 import { useCan } from "@/app/session";
 import { ProcessEditor } from "@/designer/editor/ProcessEditor";
 import { useImported } from "@/designer/forms/components";
@@ -8,6 +8,7 @@ import type { Sample } from "@/designer/samples/SampleProvider";
 import { parseProcess } from "@/process/model";
 import { toast } from "@/ui";
 import { NAME } from "../files";
+import { followRenamedStep } from "../renames";
 import { annotate, stepInputs } from "../run/outcome";
 import { RunPanel } from "../run/RunPanel";
 import { StepActions } from "../run/StepActions";
@@ -47,6 +48,15 @@ export function DraftEditor({ workspace, path }: { workspace: Workspace; path: s
     edit(() => ({ files: kept }));
     toast("The template’s example tests were removed. Save a run as a test case to add your own.");
   }, [files, process, runner.data, isReadOnly, edit]);
+
+  const lastValid = useRef(model);
+  const followRename = useEffectEvent(() => {
+    if (model.error) return;
+    const change = followRenamedStep(lastValid.current, model, runner.data);
+    lastValid.current = model;
+    if (Object.keys(change).length) runner.remember(change);
+  });
+  useEffect(() => followRename(), [model]);
 
   function changeText(next: string) {
     edit((content) => {

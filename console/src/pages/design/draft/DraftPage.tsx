@@ -10,6 +10,7 @@ import { processHref } from "@/pages/executions/links";
 import { Badge, Button, EmptyState, LinkButton, Loaded, Notice, Page } from "@/ui";
 import { formatList } from "@/ui/format";
 import { DeployDraftDialog } from "../deploy/DeployDraftDialog";
+import { hasTakenName } from "../renames";
 import { isPlaceholder, listConnections } from "./connections";
 import { ConnectionsDialog } from "./ConnectionsDialog";
 import { DraftProcesses } from "./DraftProcesses";
@@ -53,9 +54,14 @@ function OpenDraft({ draft }: { draft: Draft }) {
   const edit = useTrackedEdit(autosave, state.content, draft.environment);
   const workspace = { ...state.content, environment: draft.environment, edit };
   const { environment, process, files } = workspace;
-  const active = useAll("/processes", { query: { process } }).data?.find(
+  const namesake = useAll("/processes", { query: { process } }).data?.find(
     (each) => each.environment === environment && each.process === process && !each.deleted_at_ms,
   );
+  const nameRefusal =
+    namesake && hasTakenName(state.content, namesake.version)
+      ? `${environment} already has another process named ${process}. Choose a different name.`
+      : undefined;
+  const active = nameRefusal ? undefined : namesake;
   const isFromFiles = Boolean(active && active.source !== "console");
   const unset = listConnections(files, environment)
     .filter(({ address }) => isPlaceholder(address))
@@ -70,7 +76,8 @@ function OpenDraft({ draft }: { draft: Draft }) {
   const whyNotDeployable =
     state.status === "conflict"
       ? "Choose a version of the draft first."
-      : unset[0] && `In Connections, set the address of ${unset[0]} or remove it.`;
+      : (nameRefusal ??
+        (unset[0] && `In Connections, set the address of ${unset[0]} or remove it.`));
   const close = () => setDialog(undefined);
   return (
     <Page
@@ -113,6 +120,7 @@ function OpenDraft({ draft }: { draft: Draft }) {
       }
     >
       <SaveProblem {...{ draft, state, autosave }} onReset={() => setResets(resets + 1)} />
+      {nameRefusal && <Notice tone="danger">{nameRefusal}</Notice>}
       {unset.length > 0 && (
         <Notice
           action={
@@ -136,7 +144,7 @@ function OpenDraft({ draft }: { draft: Draft }) {
         <ConnectionsDialog {...{ workspace, request }} onImport={importApi} onClose={close} />
       )}
       {dialog === "import" && <ImportApiDialog workspace={workspace} onClose={close} />}
-      {dialog === "deploy" && (
+      {dialog === "deploy" && !nameRefusal && (
         <DeployDraftDialog
           {...{ workspace, isFromFiles }}
           onOpenConnections={openConnections}

@@ -4,8 +4,17 @@ import { useParams } from "wouter";
 import { request } from "@/api/client";
 import { POLLED, useAction, useRead } from "@/api/queries";
 import { SearchFilter } from "@/pages/executions/filters";
-import { Button, Card, EmptyState, ErrorNotice, Loaded, Page, Tabs, useUrlState } from "@/ui";
-import { useUnsaved } from "@/ui";
+import {
+  Button,
+  Card,
+  EmptyState,
+  ErrorNotice,
+  Loaded,
+  Page,
+  Tabs,
+  useUnsaved,
+  useUrlState,
+} from "@/ui";
 import { DialogButton } from "@/ui/DialogButton";
 import { download } from "@/ui/download";
 import { plural } from "@/ui/format";
