@@ -172,10 +172,10 @@ test("input and positions are kept, and each action is sent once", async ({
       .toEqual({ send: { kept: true } });
 
     await page.goto(`/drafts/${id}`);
-    await user.type(field("Name"), "orders");
+    await user.type(field("Process"), "orders");
     await expect(page.getByRole("alert")).toContainText("already has another process named orders");
     await expect(button("Deploy")).toBeDisabled();
-    await user.type(field("Name"), "orders-2");
+    await user.type(field("Process"), "orders-2");
     await expect(button("Deploy")).toBeEnabled();
     await expect(page.getByText("Saved", { exact: true })).toBeVisible();
   });
@@ -184,14 +184,12 @@ test("input and positions are kept, and each action is sent once", async ({
     await page.setViewportSize({ width: 1280, height: 800 });
     await page.goto("/failures?tab=dead-letters");
     await expect(page.getByText("the email must be known").first()).toBeVisible();
-    await page.screenshot({ path: "/tmp/controls-letters.png" });
     await user.press("Inspect");
     await page.getByRole("button", { name: /^Reveal/ }).click();
     await user.press("Edit");
     await field("Document").fill('{"email": "a"}');
     const link = page.getByRole("dialog").locator('a[href^="/executions/"]').first();
     await link.click();
-    await page.screenshot({ path: "/tmp/controls-ask.png" });
     await user.press("Keep editing");
     await expect(field("Document")).toHaveValue('{"email": "a"}');
     await link.click();
@@ -203,6 +201,5 @@ test("input and positions are kept, and each action is sent once", async ({
     await page.setViewportSize({ width: 375, height: 740 });
     await page.goto("/approvals");
     await expect(button("Review")).toBeInViewport({ ratio: 1 });
-    await page.screenshot({ path: "/tmp/controls-phone.png" });
   });
 });
