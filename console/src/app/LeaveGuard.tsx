@@ -18,6 +18,12 @@ export function confirmLeaving(leave: () => void): void {
   else leave();
 }
 
+/** Load a new document without a question, because the input on the page has been saved. */
+export function leaveAfterSaving(url: string): void {
+  isAgreed = true;
+  location.assign(url);
+}
+
 function onClick(event: MouseEvent): void {
   const link = event.target instanceof Element ? event.target.closest("a[href]") : null;
   if (!(link instanceof HTMLAnchorElement) || link.target || link.hasAttribute("download")) return;

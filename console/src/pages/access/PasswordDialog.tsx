@@ -1,6 +1,7 @@
 import { useState } from "react";
 import { request } from "@/api/client";
 import type { Schema } from "@/api/client";
+import { leaveAfterSaving } from "@/app/LeaveGuard";
 import { useCaller } from "@/app/session";
 import { ActionDialog, TextField, toast } from "@/ui";
 
@@ -32,7 +33,7 @@ export function PasswordDialog({ user, onClose }: { user: string; onClose: () =>
     });
     showWarnings(changed);
     // A reload would hide the warning. The sign-in page appears either way.
-    if (isOwn && !changed.warnings?.length) location.assign("/");
+    if (isOwn && !changed.warnings?.length) leaveAfterSaving("/");
   };
   return (
     <ActionDialog
