@@ -31,6 +31,10 @@ test("a hub lists its sites, and an admin adds, labels and removes one", async (
   await expect(row(page, "depot-leeds")).toContainText("Offline");
   await expect(row(page, "depot-leeds").getByRole("img", { name: "Out of date" })).toBeVisible();
   await expectAccessible(page);
+  await page.setViewportSize({ width: 1280, height: 800 });
+  await expect(page.getByRole("link", { name: "View live: plant-lyon" })).toBeInViewport({
+    ratio: 1,
+  });
   await page.getByLabel("Search").fill("region=asia");
   await expect(page).toHaveURL(/q=region/);
   await expect(page.locator("tbody tr")).toHaveText([/plant-osaka.*Not enrolled/]);

@@ -74,6 +74,8 @@ test("50 sites get their addresses from a CSV file, and site 51 from one form", 
   await test.step("edit a cell, export and test", async () => {
     await page.goto("/environments/prod/sites?tab=settings");
     await page.getByLabel("Value currency at clinic-02").fill("CHF");
+    await page.getByRole("navigation", { name: "Main" }).getByText("Overview").click();
+    await press(page, "Keep editing");
     await capture(page, "settings");
     await expectAccessible(page);
     await press(page, "Review changes");

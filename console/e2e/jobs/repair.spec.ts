@@ -82,6 +82,8 @@ test("an operator repairs a load and corrects its rows", async ({
 
   await user.press("Correct rows");
   await page.getByLabel("email of id 003").fill("003@example.com");
+  await page.keyboard.press("Escape");
+  await user.press("Keep editing");
   await page.getByLabel("email of id 002").fill("002@example.com");
   await user.press("Review corrections");
   await expect(page.getByText("Continues at step check")).toHaveCount(2);

@@ -144,74 +144,76 @@ function SiteTable({ sites }: Props) {
         <Select label="State" value={state} onChange={setState} options={SITE_STATES} />
       </div>
       <Card flush>
-        <DataTable
-          label="Sites"
-          rows={selectSites(sites, search, state)}
-          rowKey={(site) => site.name}
-          columns={[
-            {
-              header: "Site",
-              cell: (site) => (
-                <>
-                  <SiteLink name={site.name} />
-                  <Labels labels={site.labels} />
-                </>
-              ),
-            },
-            {
-              header: "Link, health",
-              cell: (site) => (
-                <span className={styles.lines}>
-                  <LinkBadge state={site.link.state} />
-                  <HealthBadge {...site} />
-                </span>
-              ),
-            },
-            { header: "Software", cell: (site) => site.software || NONE },
-            {
-              header: "Policy, trust",
-              cell: ({ policy_name: policy, trust }) => (
-                <span className={styles.lines}>
-                  {policy ?? NONE}
-                  {trust !== "unknown" && <TrustBadge trust={trust} />}
-                </span>
-              ),
-            },
-            { header: "Deployment", cell: (site) => <Deployment site={site} /> },
-            {
-              header: "Reported",
-              cell: (site) => <DataAge ms={site.report_age_ms} isStale={site.stale} />,
-            },
-            {
-              header: "Alerts",
-              kind: "number",
-              cell: (site) =>
-                hasData(site) ? <Count value={site.alerts_firing} tone="warning" /> : NONE,
-            },
-            ...countColumns<Site>((site) => (hasData(site) ? site.counts : undefined)),
-            {
-              header: "Actions",
-              kind: "actions",
-              isHidden: !mayRead,
-              cell: ({ name, link }) =>
-                link.state === "connected" && (
-                  <a
-                    className="button"
-                    data-small
-                    href={liveHref(name)}
-                    aria-label={`View live: ${name}`}
-                  >
-                    View live
-                  </a>
+        <div className={styles.dense}>
+          <DataTable
+            label="Sites"
+            rows={selectSites(sites, search, state)}
+            rowKey={(site) => site.name}
+            columns={[
+              {
+                header: "Site",
+                cell: (site) => (
+                  <>
+                    <SiteLink name={site.name} />
+                    <Labels labels={site.labels} />
+                  </>
                 ),
-            },
-          ]}
-          empty={
-            <EmptyState icon={SearchX} title="No site matches">
-              Change the search, or choose another state.
-            </EmptyState>
-          }
-        />
+              },
+              {
+                header: "Link, health",
+                cell: (site) => (
+                  <span className={styles.lines}>
+                    <LinkBadge state={site.link.state} />
+                    <HealthBadge {...site} />
+                  </span>
+                ),
+              },
+              { header: "Software", cell: (site) => site.software || NONE },
+              {
+                header: "Policy, trust",
+                cell: ({ policy_name: policy, trust }) => (
+                  <span className={styles.lines}>
+                    {policy ?? NONE}
+                    {trust !== "unknown" && <TrustBadge trust={trust} />}
+                  </span>
+                ),
+              },
+              { header: "Deployment", cell: (site) => <Deployment site={site} /> },
+              {
+                header: "Reported",
+                cell: (site) => <DataAge ms={site.report_age_ms} isStale={site.stale} />,
+              },
+              {
+                header: "Alerts",
+                kind: "number",
+                cell: (site) =>
+                  hasData(site) ? <Count value={site.alerts_firing} tone="warning" /> : NONE,
+              },
+              ...countColumns<Site>((site) => (hasData(site) ? site.counts : undefined)),
+              {
+                header: "Actions",
+                kind: "actions",
+                isHidden: !mayRead,
+                cell: ({ name, link }) =>
+                  link.state === "connected" && (
+                    <a
+                      className="button"
+                      data-small
+                      href={liveHref(name)}
+                      aria-label={`View live: ${name}`}
+                    >
+                      View live
+                    </a>
+                  ),
+              },
+            ]}
+            empty={
+              <EmptyState icon={SearchX} title="No site matches">
+                Change the search, or choose another state.
+              </EmptyState>
+            }
+          />
+        </div>
       </Card>
     </>
   );
