@@ -59,6 +59,7 @@ test("an operator repairs a load and corrects its rows", async ({
   ] as const) {
     await page.goto(url);
     await user.press(name);
+    await user.choose(page.getByLabel("Changed rows"), "Use the source as it is now");
     await expect(page.getByText(/1 to (resume|run again)/)).toBeVisible();
   }
   await expectAccessible(page);
