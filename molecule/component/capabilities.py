@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, Final
 
 from molecule.component.clients.queue_clients import EndSubscription
-from molecule.component.listener_protocols import ListenerApi
+from molecule.component.http.listener_protocols import ListenerApi
 from molecule.component.purposes import Purpose, Store, TransactionRole
 from molecule.model.types.shapes import UNKNOWN, Shape
 

@@ -14,7 +14,7 @@ from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple, Protocol, runtime_checkable
 
-from molecule.component.http_response import Answer
+from molecule.component.http.http_response import Answer
 from molecule.data.lists.list_builder import ListBuilder, Spilled
 from molecule.data.rows.row_batches import Rows
 from molecule.expression.names import Names

@@ -12,7 +12,7 @@ from typing import Any, Final
 
 import orjson
 
-from molecule.component.listener_protocols import ProcessBodies
+from molecule.component.http.listener_protocols import ProcessBodies
 from molecule.component.purposes import Store
 from molecule.component.registry import Registry
 from molecule.component.spec import ConnectorSpec, FieldKind

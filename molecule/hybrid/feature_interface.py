@@ -15,7 +15,7 @@ from molecule.model.hybrid.deployment import Problem
 from molecule.model.naming.ids import NodeId
 from molecule.model.runtime.disk_usage import DiskReport
 from molecule.node.access.payloads.declared_queues import DeclaredQueues
-from molecule.node.access.record_store import RecordStore
+from molecule.node.access.records.record_store import RecordStore
 from molecule.node.documents.package_cache import StoredPackages
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.leader.standby_barrier import AskStandby

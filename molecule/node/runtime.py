@@ -23,7 +23,7 @@ from molecule.node.access.encryption import follow_master_key
 from molecule.node.access.identity.records import TOKENS
 from molecule.node.access.master_key_check import VoterKeys, report_keys
 from molecule.node.access.peer_access import PeerAccess
-from molecule.node.access.record_store import RecordStore
+from molecule.node.access.records.record_store import RecordStore
 from molecule.node.access.rights_directory import RightsDirectory
 from molecule.node.access.work_credentials import WorkCredentials
 from molecule.node.actions.deployments.version_holds import VersionHolds

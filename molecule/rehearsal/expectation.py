@@ -7,7 +7,7 @@ from typing import Any, Final
 
 import orjson
 
-from molecule.component.http_response import Answer
+from molecule.component.http.http_response import Answer
 from molecule.definition.process.model import StepNode
 from molecule.engine.protocol.instructions import FailedDocument
 from molecule.model.codec import lossless_json

@@ -14,7 +14,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any, Final, assert_never
 
 from molecule.component.contract import CallContext, StepContext
-from molecule.component.http_response import Answer
+from molecule.component.http.http_response import Answer
 from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.config import Limits, Timing
 from molecule.data.lists import packed_lists

@@ -5,8 +5,8 @@ import hmac
 
 import pytest
 
-from molecule.component.hmac_signatures import Signature
-from molecule.component.listener_protocols import RawRequest
+from molecule.component.http.hmac_signatures import Signature
+from molecule.component.http.listener_protocols import RawRequest
 from molecule.connectors.http.listener.caller_auth import PRESETS
 from molecule.model.errors import InvalidConfig, Unauthenticated
 

@@ -12,8 +12,8 @@ from aiohttp import web
 from mocksap import batch
 from mocksap.server import Config, make_server
 
+from molecule.component.http.paging import perform_all
 from molecule.component.imported_api import Description
-from molecule.component.paging import perform_all
 from molecule.connectors.odata.protocol import ODataProtocol
 from molecule.definition.imported.components import components_of
 from molecule.definition.imported.connector_file import ConnectorFile

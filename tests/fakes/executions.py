@@ -12,7 +12,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from molecule.component.contract import CallContext, Table
-from molecule.component.http_response import Answer
+from molecule.component.http.http_response import Answer
 from molecule.component.registry import Registry
 from molecule.config import Limits
 from molecule.definition.process.model import MaxFailed

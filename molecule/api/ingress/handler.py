@@ -35,7 +35,7 @@ from molecule.api.ingress import capture, client_certificate, cors, origin_isola
 from molecule.api.ingress.rate_limit import ListenerRateLimiter
 from molecule.api.ingress.route_table import ListenerRoute, RouteTable, SiteRouteTables
 from molecule.api.middleware.large_body_auth import LargeBodyAuthenticator
-from molecule.component.listener_protocols import CHECKED_AUTHS, is_valid_response_header
+from molecule.component.http.listener_protocols import CHECKED_AUTHS, is_valid_response_header
 from molecule.model import errors
 from molecule.model.codec import lossless_json
 from molecule.model.naming import http_path

@@ -20,7 +20,7 @@ from molecule.api.http.problem_details import UnsupportedMediaType
 from molecule.api.http.raw_request import RawRequest
 from molecule.api.ingress import multipart, token_mask
 from molecule.api.middleware.session_cookie import CSRF_HEADER, without_api_cookies
-from molecule.component.hmac_signatures import METHOD, PATH
+from molecule.component.http.hmac_signatures import METHOD, PATH
 from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.formats.http import content_types
 from molecule.formats.http.declared_charsets import codec_name, with_declaration

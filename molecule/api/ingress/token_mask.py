@@ -10,8 +10,8 @@ from urllib.parse import quote, unquote_plus
 
 import orjson
 
-from molecule.component.listener_protocols import RawRequest
-from molecule.component.request_locations import Location, RequestParts
+from molecule.component.http.listener_protocols import RawRequest
+from molecule.component.http.request_locations import Location, RequestParts
 
 MASK: Final = "[redacted]"
 

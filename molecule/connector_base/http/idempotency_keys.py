@@ -9,7 +9,7 @@ from typing import Final
 
 from molecule.component.config import Config
 from molecule.component.contract import CallContext
-from molecule.component.paging import page_suffix
+from molecule.component.http.paging import page_suffix
 
 HEADER: Final = "Idempotency-Key"
 

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
 from molecule.component.contract import CallContext
-from molecule.component.paging import page_key
+from molecule.component.http.paging import page_key
 from molecule.connector_base.http.lists.completeness import Page, Progress, Rules
 from molecule.connector_base.http.paginate import relative_path
 from molecule.connectors.odata.client import OData

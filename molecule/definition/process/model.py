@@ -17,7 +17,7 @@ from molecule.component.clients.queue_clients import EndSubscription
 from molecule.component.config import Config
 from molecule.component.contract import Request
 from molecule.component.data_flow import DataFlow, Extent, declared_by, implied_by
-from molecule.component.listener_protocols import ListenerApi, ListenerSettings
+from molecule.component.http.listener_protocols import ListenerApi, ListenerSettings
 from molecule.component.mappings.sent_lists import SentList
 from molecule.component.purposes import Purpose
 from molecule.component.spec import Spec

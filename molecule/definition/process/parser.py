@@ -9,8 +9,8 @@ from typing import Final
 from molecule import __version__
 from molecule.component.capabilities import capabilities_of
 from molecule.component.clients.queue_clients import EndSubscription
+from molecule.component.http.listener_protocols import ListeningTrigger
 from molecule.component.imported_api import WEBHOOK
-from molecule.component.listener_protocols import ListeningTrigger
 from molecule.component.registry import Registry
 from molecule.component.spec import Spec
 from molecule.component.triggering import PER_MESSAGE

@@ -8,7 +8,7 @@ from typing import Any, cast
 from molecule.component.clients.queue_clients import EndSubscription
 from molecule.component.config import Config
 from molecule.component.contract import Connector, Table
-from molecule.component.listener_protocols import AdmittingTrigger, ListenerSettings
+from molecule.component.http.listener_protocols import AdmittingTrigger, ListenerSettings
 from molecule.component.registry import Component
 from molecule.component.spec import ConnectorSpec, FieldKind
 from molecule.component.triggering import TRIGGER_PROPERTY, DefaultOrder, MessageSharing, Stamp

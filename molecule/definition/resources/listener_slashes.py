@@ -6,7 +6,7 @@ process gets a slash only if it asks for one.
 
 from dataclasses import replace
 
-from molecule.component.listener_protocols import ListenerSettings
+from molecule.component.http.listener_protocols import ListenerSettings
 from molecule.definition.analysis import step_roles
 from molecule.definition.process.model import ProcessDefinition, StepNode
 from molecule.model.naming import http_path

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any, Final
 
-from molecule.component.http_response import Answer
+from molecule.component.http.http_response import Answer
 from molecule.data.rows import long_results
 from molecule.definition.process.model import StepNode
 from molecule.engine.protocol.events import StepRan

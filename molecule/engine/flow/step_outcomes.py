@@ -12,7 +12,7 @@ from typing import Any
 from molecule.component import failed_records
 from molecule.component.contract import FailedRecord, Reply
 from molecule.component.conversions import stored_rows
-from molecule.component.http_response import Answer
+from molecule.component.http.http_response import Answer
 from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.data.record_journal.journal import Kind
 from molecule.definition.analysis import discarded_results

@@ -19,7 +19,7 @@ from typing import Any
 from molecule.component.clients.dispatch_client import ExecutionStarted
 from molecule.component.clients.queue_clients import ComparedList, TakenItems
 from molecule.component.contract import FailedRecord, Reply, Request
-from molecule.component.paging import page_key
+from molecule.component.http.paging import page_key
 from molecule.data.lists.document_lists import DocumentList
 from molecule.data.record_journal.journal import Kind
 from molecule.definition.process.model import OnError, OutputMode

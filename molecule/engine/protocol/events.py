@@ -10,7 +10,7 @@ from typing import Any, Final
 
 from molecule.component.approval_pause import Question
 from molecule.component.contract import Emit, EndExecution, Pause, Reply, Request
-from molecule.component.http_response import Answer
+from molecule.component.http.http_response import Answer
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import Awaited, SignalCheck
 from molecule.engine.protocol.outage_waits import LoginPause

@@ -13,7 +13,7 @@ from typing import Any, Literal, Protocol, runtime_checkable
 from molecule.component.batches.table_uses import TableUse
 from molecule.component.contract import Request, StepContext, Table
 from molecule.component.failed_records import RecordBlock
-from molecule.component.http_response import Answer
+from molecule.component.http.http_response import Answer
 from molecule.data.lists.list_writer import BatchAccess
 from molecule.data.record_journal.journal import JournalPart
 from molecule.definition.process.model import RowSource, StepNode

@@ -13,7 +13,7 @@ from typing import Any, Final, Protocol, runtime_checkable
 
 from molecule.component.contract import Request
 from molecule.component.failed_records import RecordBlock
-from molecule.component.http_response import Answer
+from molecule.component.http.http_response import Answer
 from molecule.config import Limits
 from molecule.data.lists.document_lists import DocumentList
 from molecule.data.lists.list_operations import IN_MEMORY, Lists

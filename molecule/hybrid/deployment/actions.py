@@ -37,8 +37,8 @@ from molecule.model.operations.hybrid.sites import (
     StartSiteArguments,
 )
 from molecule.model.runtime.versions import process_sites
-from molecule.node.access.record_store import RecordStore
-from molecule.node.access.site_attachment_records import (
+from molecule.node.access.records.record_store import RecordStore
+from molecule.node.access.records.site_attachment_records import (
     ATTACHMENTS,
     DETACHED,
     SITES_ONLY,

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from molecule.hybrid.deployment.releases import Release
 from molecule.hybrid.deployment.rollout_stages import Rollout, SiteProgress, SiteState
 from molecule.model.hybrid.deployment import CredentialStamp, EnvironmentStatus, Problem
-from molecule.node.access.site_attachment_records import Attachment
+from molecule.node.access.records.site_attachment_records import Attachment
 
 
 @dataclass(slots=True)

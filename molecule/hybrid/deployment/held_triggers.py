@@ -15,8 +15,8 @@ from molecule.model.operations.administration.cluster import (
     RELEASE_PROCESS,
     ReleaseProcessArguments,
 )
-from molecule.node.access import site_attachment_records
-from molecule.node.access.record_store import RecordKind
+from molecule.node.access.records import site_attachment_records
+from molecule.node.access.records.record_store import RecordKind
 from molecule.node.actions.administration.backup_restore import start_refusal
 from molecule.wire.v1 import commands_pb2 as c
 

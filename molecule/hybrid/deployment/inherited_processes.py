@@ -8,8 +8,8 @@ from molecule.hybrid.feature_interface import HybridContext
 from molecule.hybrid.monitoring.report_store import SITE_REPORTS
 from molecule.hybrid.records import REMOVED_SITES, SiteRecord
 from molecule.model.hybrid.deployment import EnvironmentStatus, Problem
-from molecule.node.access.record_store import RecordKind, RecordStore
-from molecule.node.access.site_attachment_records import ATTACHMENTS
+from molecule.node.access.records.record_store import RecordKind, RecordStore
+from molecule.node.access.records.site_attachment_records import ATTACHMENTS
 from molecule.node.moves.fleet_plan import listed
 from molecule.node.moves.records import MOVED
 from molecule.wire.v1 import commands_pb2 as c

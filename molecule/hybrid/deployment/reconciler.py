@@ -25,7 +25,7 @@ from molecule.hybrid.link.record_commits import commit
 from molecule.hybrid.records import SITES, SiteRecord
 from molecule.hybrid.recovery.guard import RecoveryGuard
 from molecule.model.errors import Conflict, MoleculeError
-from molecule.node.access.site_attachment_records import ATTACHMENTS
+from molecule.node.access.records.site_attachment_records import ATTACHMENTS
 from molecule.node.clocks.cluster_clock import wall_ms
 
 _log = structlog.get_logger()

@@ -19,7 +19,7 @@ from molecule.model.hybrid.deployment import Active, DeployRequest, EnvironmentS
 from molecule.model.naming.ids import ProcessName, VersionId
 from molecule.model.runtime.versions import process_sites
 from molecule.model.settings import site_overrides
-from molecule.node.access.promotion_records import CHANGE_SETS, settings_digest
+from molecule.node.access.records.promotion_records import CHANGE_SETS, settings_digest
 from molecule.node.tenants import hub_source_files
 
 _Packed = tuple[hub_source_files.Versions, bytes]

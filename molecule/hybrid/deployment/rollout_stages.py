@@ -4,8 +4,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Final, Literal
 
-from molecule.node.access.record_store import RecordKind
-from molecule.node.access.site_attachment_records import Attachment
+from molecule.node.access.records.record_store import RecordKind
+from molecule.node.access.records.site_attachment_records import Attachment
 
 SiteState = Literal["deployed", "pending", "refused", "unknown"]
 

@@ -22,7 +22,7 @@ from molecule.model.hybrid.deployment import (
     SiteQuery,
 )
 from molecule.model.hybrid.link_call_types import LinkMessage
-from molecule.node.access.site_attachment_records import ATTACHMENTS
+from molecule.node.access.records.site_attachment_records import ATTACHMENTS
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.moves import site_holds
 

@@ -25,7 +25,7 @@ from molecule.model.hybrid.deployment import CredentialRequest, CredentialStamp
 from molecule.model.operations.connections import CredentialArguments
 from molecule.model.operations.declaration.base import NoArguments
 from molecule.model.operations.hybrid.sites import DELETE_SITE_CREDENTIAL, SET_SITE_CREDENTIAL
-from molecule.node.access.record_store import RecordKind, RecordStore
+from molecule.node.access.records.record_store import RecordKind, RecordStore
 from molecule.node.actions.resources import credentials
 from molecule.node.moves import site_holds
 from molecule.node.operation_handlers import ActionCall, View, handles_action

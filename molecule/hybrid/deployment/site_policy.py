@@ -16,7 +16,8 @@ from molecule.model.hybrid.report import Trust
 from molecule.model.settings import credential_bindings, outbound_grants, outbound_list
 from molecule.model.settings.outbound_list import OutboundList
 from molecule.model.settings.security_settings import SecuritySettings
-from molecule.node.access import promotion_rules, site_attachment_records
+from molecule.node.access import promotion_rules
+from molecule.node.access.records import site_attachment_records
 
 
 def ownership_refusal(

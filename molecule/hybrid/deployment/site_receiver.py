@@ -52,7 +52,7 @@ from molecule.model.operations.declaration.base import USE_CONNECTION, NoArgumen
 from molecule.model.operations.deployments import APPLY, ApplyArguments
 from molecule.model.operations.processes import DELETE_PROCESS
 from molecule.model.runtime.execution_states import ExecutionState
-from molecule.node.access import site_attachment_records
+from molecule.node.access.records import site_attachment_records
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.storage.row_types import HistoryQuery
 

@@ -11,7 +11,7 @@ import orjson
 
 from molecule.hybrid.feature_interface import HybridContext
 from molecule.hybrid.link.key_store import SECRETS, KeyStore
-from molecule.node.access.record_store import RecordStore
+from molecule.node.access.records.record_store import RecordStore
 from molecule.wire.v1 import commands_pb2 as c
 
 _PREFIX: Final = "credential/"

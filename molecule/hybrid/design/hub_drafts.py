@@ -17,8 +17,8 @@ from molecule.model.errors import Forbidden, InvalidInput, NotFound
 from molecule.model.hybrid.relay import RelayedView
 from molecule.model.operations.deployments import MergeArguments
 from molecule.model.operations.replays import REPLAY, ReplayArguments
-from molecule.node.access import saved_tests
 from molecule.node.access.api_call import ApiCall
+from molecule.node.access.records import saved_tests
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.design import live_tasks
 from molecule.node.design.replay.candidates import Candidates, Change

@@ -8,7 +8,7 @@ from molecule.cluster.rules.data.site_event_streams import Outbox
 from molecule.hybrid.feature_interface import HybridContext
 from molecule.hybrid.link.record_commits import commit
 from molecule.model.hybrid.events import Recipient
-from molecule.node.access.record_store import RecordKind, RecordStore
+from molecule.node.access.records.record_store import RecordKind, RecordStore
 
 _log = structlog.get_logger()
 

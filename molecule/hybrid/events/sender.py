@@ -24,7 +24,7 @@ from molecule.model.errors import LinkDown, MoleculeError
 from molecule.model.hybrid.events import OutboxErrors
 from molecule.model.hybrid.link_call_types import LinkMessage
 from molecule.model.settings import outbound_list
-from molecule.node.access.record_store import RecordKind
+from molecule.node.access.records.record_store import RecordKind
 
 _log = structlog.get_logger()
 

@@ -46,8 +46,8 @@ from molecule.model.responses.connections import ConnectionShape
 from molecule.model.responses.dead_letters import DeadLetterPage
 from molecule.node.access.api_call import ApiCall
 from molecule.node.access.audit import submissions
+from molecule.node.access.records.site_attachment_records import ATTACHMENTS
 from molecule.node.access.request_guard import RequestGuard
-from molecule.node.access.site_attachment_records import ATTACHMENTS
 from molecule.node.replication.freshness import ReplicaFreshness
 from molecule.node.replication.read_barrier import ReadBarrier
 from molecule.wire.v1 import door_pb2 as d

@@ -22,7 +22,7 @@ from molecule.model.operations.processes import (
 from molecule.model.operations.tables_queues_triggers import PAUSE_TRIGGER, RESUME_TRIGGER
 from molecule.model.responses.fanout import SiteResult
 from molecule.node.access.api_call import ApiCall
-from molecule.node.access.site_attachment_records import ATTACHMENTS
+from molecule.node.access.records.site_attachment_records import ATTACHMENTS
 from molecule.node.moves import site_holds
 from molecule.node.submission.submitter import find_deployment
 

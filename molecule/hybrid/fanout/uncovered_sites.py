@@ -12,7 +12,7 @@ from molecule.model.operations.declaration.coverage import HubOnly
 from molecule.model.operations.declaration.scopes import Scope
 from molecule.model.responses.fanout import UncoveredSites
 from molecule.node.access.api_call import ApiCall
-from molecule.node.access.site_attachment_records import has_sites
+from molecule.node.access.records.site_attachment_records import has_sites
 
 
 def uncovered_sites(

@@ -6,7 +6,7 @@ from typing import Final
 
 from molecule.access.policy import Actor
 from molecule.model.errors import CredentialUnavailable
-from molecule.node.access.record_store import RecordKind, RecordStore
+from molecule.node.access.records.record_store import RecordKind, RecordStore
 from molecule.vault.vault import Vault
 from molecule.wire.v1 import commands_pb2 as c
 

@@ -8,9 +8,9 @@ from molecule.hybrid.deployment import site_credentials
 from molecule.hybrid.feature_interface import HybridContext
 from molecule.hybrid.monitoring.report_store import SITE_REPORTS
 from molecule.model.errors import WrongState
-from molecule.node.access.record_store import RecordStore
+from molecule.node.access.records.record_store import RecordStore
+from molecule.node.access.records.site_attachment_records import ATTACHMENTS
 from molecule.node.access.rights_directory import GRANTS
-from molecule.node.access.site_attachment_records import ATTACHMENTS
 from molecule.wire.v1 import commands_pb2 as c
 
 

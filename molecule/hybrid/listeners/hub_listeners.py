@@ -9,7 +9,7 @@ import orjson
 
 from molecule.access import policy
 from molecule.access.grants import Resource
-from molecule.component.listener_protocols import IDENTIFYING_AUTHS
+from molecule.component.http.listener_protocols import IDENTIFYING_AUTHS
 from molecule.hybrid.feature_interface import HybridContext
 from molecule.hybrid.listeners import results
 from molecule.hybrid.records import SITES

@@ -6,7 +6,7 @@ from typing import Final
 from google.protobuf.message import DecodeError
 
 from molecule.cluster.rules.executions import http_responses
-from molecule.component.listener_protocols import is_valid_response_header
+from molecule.component.http.listener_protocols import is_valid_response_header
 from molecule.model.codec import lossless_json
 from molecule.model.errors import LimitExceeded, MoleculeError
 from molecule.wire.v1 import commands_pb2 as c

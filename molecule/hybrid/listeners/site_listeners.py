@@ -17,7 +17,7 @@ from molecule.access.grants import Resource, Right
 from molecule.access.policy import Actor
 from molecule.cluster.rules import listener_routes
 from molecule.cluster.state.records.listener import Listener
-from molecule.component.listener_protocols import CHECKED_AUTHS, IDENTIFYING_AUTHS
+from molecule.component.http.listener_protocols import CHECKED_AUTHS, IDENTIFYING_AUTHS
 from molecule.hybrid.feature_interface import HybridContext
 from molecule.hybrid.listeners import results
 from molecule.hybrid.listeners.link_capacity import LinkShare

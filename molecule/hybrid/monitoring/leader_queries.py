@@ -24,7 +24,7 @@ from molecule.model.errors import NotFound
 from molecule.model.hybrid.link_call_types import HUB, BinaryMessage, LinkMessage, LinkMethod
 from molecule.model.operations.hybrid import sites as site_operations
 from molecule.node.access import visibility
-from molecule.node.access.site_attachment_records import ATTACHMENTS
+from molecule.node.access.records.site_attachment_records import ATTACHMENTS
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.operation_handlers import View
 from molecule.node.queries.cluster_status import cluster_role

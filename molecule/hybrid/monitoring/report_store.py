@@ -17,7 +17,7 @@ from molecule.hybrid.records import SITES
 from molecule.model.codec import lossless_json
 from molecule.model.errors import MoleculeError
 from molecule.model.hybrid.report import ReportReceipt, SendReport, SiteReport
-from molecule.node.access.record_store import RecordKind, RecordStore
+from molecule.node.access.records.record_store import RecordKind, RecordStore
 from molecule.wire.v1 import commands_pb2 as c
 
 _log = structlog.get_logger()

@@ -5,8 +5,8 @@ from dataclasses import asdict, replace
 from molecule.hybrid.monitoring.report_store import SITE_REPORTS
 from molecule.hybrid.records import SITES
 from molecule.node.access import visibility
-from molecule.node.access.record_store import RecordStore
-from molecule.node.access.site_attachment_records import ATTACHMENTS
+from molecule.node.access.records.record_store import RecordStore
+from molecule.node.access.records.site_attachment_records import ATTACHMENTS
 from molecule.node.moves.records import DROPPED, DroppedSite
 from molecule.node.operation_handlers import View
 

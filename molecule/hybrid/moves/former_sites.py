@@ -16,7 +16,7 @@ from molecule.model.hybrid.deployment import (
 )
 from molecule.model.hybrid.link_call_types import HUB
 from molecule.node.access import visibility
-from molecule.node.access.site_attachment_records import ATTACHMENTS
+from molecule.node.access.records.site_attachment_records import ATTACHMENTS
 from molecule.node.moves import site_holds
 from molecule.node.moves.fleet_plan import listed
 from molecule.node.moves.records import HELD_SITES, HeldSite

@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from molecule.hybrid.feature_interface import HybridContext
 from molecule.hybrid.moves.hub_planner import HubPlanner
 from molecule.hybrid.records import SITES
-from molecule.node.access.site_attachment_records import ATTACHMENTS, attached_clusters
+from molecule.node.access.records.site_attachment_records import ATTACHMENTS, attached_clusters
 from molecule.node.moves.planner import MovePlan
 from molecule.node.moves.records import DROPPED
 from molecule.wire.v1 import commands_pb2 as c

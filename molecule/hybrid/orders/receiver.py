@@ -16,8 +16,8 @@ from molecule.model.codec import lossless_json
 from molecule.model.errors import Conflict, InvalidInput
 from molecule.model.hybrid.link_call_types import HUB, LinkMessage
 from molecule.model.hybrid.orders import PAUSES_MAX, DelayedOperation, OrdersRequest
-from molecule.node.access.record_store import RecordKind
-from molecule.node.access.site_attachment_records import is_from_hub
+from molecule.node.access.records.record_store import RecordKind
+from molecule.node.access.records.site_attachment_records import is_from_hub
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.wire.v1 import commands_pb2 as c
 

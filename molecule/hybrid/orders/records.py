@@ -18,7 +18,7 @@ from molecule.model.operations.processes import (
     STOP_PROCESS,
 )
 from molecule.model.operations.tables_queues_triggers import PAUSE_TRIGGER, RESUME_TRIGGER
-from molecule.node.access.record_store import RecordKind
+from molecule.node.access.records.record_store import RecordKind
 
 INTERRUPTIONS: Final = (FREEZE_PROCESS.name, STOP_PROCESS.name)
 """The pauses that also halt running executions."""

@@ -21,7 +21,7 @@ from molecule.hybrid.records import SITES
 from molecule.model.operations.connections import OVERRIDE_CONNECTION
 from molecule.model.operations.processes import FREEZE_PROCESS, PAUSE_PROCESS, STOP_PROCESS
 from molecule.model.operations.tables_queues_triggers import PAUSE_TRIGGER
-from molecule.node.access.site_attachment_records import ATTACHMENTS
+from molecule.node.access.records.site_attachment_records import ATTACHMENTS
 from molecule.node.moves.unknown_pauses import UNKNOWN_PAUSES
 from molecule.wire.v1 import commands_pb2 as c
 

@@ -9,7 +9,7 @@ from fnmatch import fnmatchcase
 from typing import Any, Final, NamedTuple
 
 from molecule.model.settings.hybrid_settings import SiteSettings
-from molecule.node.access.record_store import RecordKind
+from molecule.node.access.records.record_store import RecordKind
 
 OPT_IN_SETTINGS: Final = ("share", "allow")
 PATTERN_SETTINGS: Final = ("environments", "send_to", "listeners")

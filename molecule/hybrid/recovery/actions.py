@@ -23,7 +23,8 @@ from molecule.model.operations.hybrid.recovery import (
     RECOVER_SITES,
     RecoverArguments,
 )
-from molecule.node.access import site_attachment_records, visibility
+from molecule.node.access import visibility
+from molecule.node.access.records import site_attachment_records
 from molecule.node.moves import site_holds
 from molecule.node.moves.site_holds import ABSENT, LEDGERS, Difference, Hold
 from molecule.node.operation_handlers import ActionCall, View, handles_action, handles_read

@@ -17,7 +17,7 @@ from molecule.model.hybrid import recovery
 from molecule.model.hybrid.recovery import FetchRequest, InspectRequest, Inventory
 from molecule.model.naming.ids import ProcessName, VersionId
 from molecule.model.runtime.versions import process_sites
-from molecule.node.access import site_attachment_records
+from molecule.node.access.records import site_attachment_records
 from molecule.node.moves import site_holds
 from molecule.node.moves.fleet_plan import listed
 from molecule.node.queries.deployed.source_files import short_version

@@ -6,7 +6,7 @@ from molecule.cluster.rules import trigger_starts
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.records.access import VALUE_BYTES_MAX
 from molecule.model.hybrid.recovery import Inventory
-from molecule.node.access.record_store import RecordStore
+from molecule.node.access.records.record_store import RecordStore
 from molecule.node.moves import held_sites
 from molecule.node.moves.records import HELD_SITES, MOVED, HeldSite
 from molecule.wire.v1 import commands_pb2 as c

@@ -30,8 +30,8 @@ from molecule.model.hybrid.recovery import (
     StoredCredential,
 )
 from molecule.model.naming.credential_references import is_name
-from molecule.node.access.record_store import RecordKind
-from molecule.node.access.site_attachment_records import MANAGED, is_from_hub, is_managed
+from molecule.node.access.records.record_store import RecordKind
+from molecule.node.access.records.site_attachment_records import MANAGED, is_from_hub, is_managed
 
 
 @dataclass(frozen=True, slots=True)

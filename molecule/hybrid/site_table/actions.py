@@ -39,7 +39,7 @@ from molecule.model.operations.hybrid.sites import (
     AddSiteArguments,
     LabelSiteArguments,
 )
-from molecule.node.access.site_attachment_records import ATTACHMENTS
+from molecule.node.access.records.site_attachment_records import ATTACHMENTS
 from molecule.node.actions.deployments.apply_plan import ApplyPlanner
 from molecule.node.actions.deployments.deploy import Deployer
 from molecule.node.moves import site_holds

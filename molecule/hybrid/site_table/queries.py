@@ -20,8 +20,8 @@ from molecule.model.design_tasks import Task
 from molecule.model.errors import Conflict, NotFound
 from molecule.model.hybrid.deployment import READ_ROLLOUT, RolloutQuery
 from molecule.model.operations.hybrid.site_table import EXPORT_SITE_TABLE, GET_SITE_TABLE
+from molecule.node.access.records.site_attachment_records import ATTACHMENTS
 from molecule.node.access.request_guard import current_caller
-from molecule.node.access.site_attachment_records import ATTACHMENTS
 from molecule.node.design.worker_tasks import WorkerTasks
 from molecule.node.operation_handlers import View, handles_read
 from molecule.node.queries.deployed.deployed_files import DeployedFiles

@@ -25,7 +25,7 @@ from molecule.model.operations.hybrid.sites import DELETE_SITE_CREDENTIAL, SET_S
 from molecule.model.schemas.access.outbound import NewGrant
 from molecule.model.settings import site_overrides
 from molecule.node.access import version_permissions
-from molecule.node.access.promotion_records import settings_digest
+from molecule.node.access.records.promotion_records import settings_digest
 from molecule.node.actions.deployments.apply_plan import ApplyPlanner
 from molecule.node.actions.deployments.deploy import Deployer
 from molecule.node.actions.resources import credentials

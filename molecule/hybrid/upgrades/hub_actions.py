@@ -19,7 +19,7 @@ from molecule.model.hybrid.upgrades import BundleSignature, Observations, SiteSt
 from molecule.model.operations.declaration.base import NoArguments
 from molecule.model.operations.hybrid import site_upgrades
 from molecule.model.operations.hybrid.site_upgrades import StartUpgradeArguments, UploadArguments
-from molecule.node.access.site_attachment_records import ATTACHMENTS, Attachment
+from molecule.node.access.records.site_attachment_records import ATTACHMENTS, Attachment
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.operation_handlers import ActionCall, View, handles_action, handles_read
 

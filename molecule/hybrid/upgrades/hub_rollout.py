@@ -19,8 +19,8 @@ from molecule.model.errors import MoleculeError
 from molecule.model.hybrid import upgrades
 from molecule.model.hybrid.link_call_types import BinaryMessage, LinkMessage
 from molecule.model.hybrid.upgrades import Offer, PartRequest, SiteStatus, UpgradeOrder
-from molecule.node.access.record_store import RecordKind
-from molecule.node.access.site_attachment_records import Attachment
+from molecule.node.access.records.record_store import RecordKind
+from molecule.node.access.records.site_attachment_records import Attachment
 from molecule.node.clocks.cluster_clock import wall_ms
 
 _log = structlog.get_logger()

@@ -29,7 +29,7 @@ from molecule.model.hybrid.upgrades import (
     SiteStatus,
     UpgradeOrder,
 )
-from molecule.node.access.record_store import RecordKind
+from molecule.node.access.records.record_store import RecordKind
 from molecule.support.release_folder import ReleaseFolder
 
 _OFFER_LIFETIME_S: Final = 60.0

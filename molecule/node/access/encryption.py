@@ -13,7 +13,7 @@ from molecule.model.operations import environments
 from molecule.model.operations.declaration.base import NoArguments
 from molecule.model.runtime.storage_cipher import RECORD_KIND
 from molecule.node.access.master_key_check import VoterKeys
-from molecule.node.access.record_store import RecordKind, RecordStore
+from molecule.node.access.records.record_store import RecordKind, RecordStore
 from molecule.node.clocks import aligned_timers
 from molecule.node.operation_handlers import ActionCall, View, handles_action, handles_read
 from molecule.vault.storage_key import StorageKey

@@ -14,7 +14,7 @@ from typing import Final
 
 from molecule.access.grants import ANY, Grant
 from molecule.model.errors import WrongState
-from molecule.node.access.record_store import RecordKind, RecordStore
+from molecule.node.access.records.record_store import RecordKind, RecordStore
 from molecule.node.access.rights_directory import GRANTS
 from molecule.wire.v1 import commands_pb2 as c
 

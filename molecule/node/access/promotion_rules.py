@@ -4,7 +4,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.node.access.record_store import RecordKind
+from molecule.node.access.records.record_store import RecordKind
 
 CHECKS: Final = ("tests", "lint", "owner")
 

@@ -7,7 +7,7 @@ from typing import Final
 from molecule.access import grants
 from molecule.access.built_in_roles import BUILT_IN_ROLES
 from molecule.access.grants import Grant, Right, Role
-from molecule.node.access.record_store import RecordKind, RecordStore
+from molecule.node.access.records.record_store import RecordKind, RecordStore
 
 ROLES: Final = RecordKind("role", Role)
 GRANTS: Final = RecordKind("grant", Grant)

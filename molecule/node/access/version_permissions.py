@@ -17,7 +17,7 @@ from molecule.model.naming.ids import ProcessName, VersionId
 from molecule.model.operations.declaration.base import USE_CONNECTION
 from molecule.model.operations.deployments import APPLY, GET_VERSION
 from molecule.node.access import visibility
-from molecule.node.access.promotion_records import CHANGE_SETS
+from molecule.node.access.records.promotion_records import CHANGE_SETS
 
 
 def require_connections(actor: Actor, environment: str, connections: Iterable[str]) -> None:

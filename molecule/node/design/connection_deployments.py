@@ -32,7 +32,7 @@ from molecule.model.operations.declaration.base import NoArguments
 from molecule.model.settings.credential_bindings import StoredBindings
 from molecule.model.settings.outbound_list import Destination, OutboundList
 from molecule.node.access import version_permissions
-from molecule.node.access.promotion_records import settings_digest
+from molecule.node.access.records.promotion_records import settings_digest
 from molecule.node.actions.deployments.deploy import Deployer
 from molecule.node.actions.deployments.merging import edits
 from molecule.node.actions.deployments.merging.deployment_merge import DeploymentMerge

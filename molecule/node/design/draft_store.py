@@ -17,9 +17,9 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.migrations import process_files
 from molecule.model.codec import lossless_json
 from molecule.model.errors import Conflict, InvalidInput
-from molecule.node.access import saved_tests
-from molecule.node.access.draft_records import DRAFTS, Draft
-from molecule.node.access.record_store import RecordKind, RecordStore
+from molecule.node.access.records import saved_tests
+from molecule.node.access.records.draft_records import DRAFTS, Draft
+from molecule.node.access.records.record_store import RecordKind, RecordStore
 from molecule.wire.v1 import commands_pb2 as c
 
 PART_BYTES_MAX: Final = 1024 * 1024

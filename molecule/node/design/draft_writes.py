@@ -12,7 +12,7 @@ from typing import Final
 from molecule.model.design_tasks import Task
 from molecule.model.errors import Conflict, InvalidInput, OutcomeUnknown, Overloaded, Unavailable
 from molecule.model.operations import design
-from molecule.node.access.record_store import RecordKind, RecordStore
+from molecule.node.access.records.record_store import RecordKind, RecordStore
 from molecule.node.design.live_tasks import LiveTasks, allows_writes
 from molecule.node.design.worker_tasks import WorkerTasks
 from molecule.node.operation_handlers import ActionCall, View, handles_action

@@ -15,8 +15,8 @@ from molecule.model.codec import lossless_json
 from molecule.model.errors import Conflict, InvalidInput, NotFound
 from molecule.model.operations import design
 from molecule.node.access import visibility
-from molecule.node.access.draft_records import Draft
 from molecule.node.access.payloads.payload_guard import READ_PAYLOADS
+from molecule.node.access.records.draft_records import Draft
 from molecule.node.access.request_guard import current_caller
 from molecule.node.design.draft_store import PART_BYTES_MAX, DraftStore, StoredDraft, pack
 from molecule.node.operation_handlers import ActionCall, View, handles_action, handles_read

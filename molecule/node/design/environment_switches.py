@@ -15,8 +15,8 @@ from molecule.definition.resources.environment_export import FLAGS
 from molecule.model.codec import lossless_json, stored_settings
 from molecule.model.errors import AlreadyExists, Conflict
 from molecule.model.operations import environments
-from molecule.node.access.promotion_records import settings_digest
-from molecule.node.access.record_store import RecordStore
+from molecule.node.access.records.promotion_records import settings_digest
+from molecule.node.access.records.record_store import RecordStore
 from molecule.node.actions.deployments import drift
 from molecule.node.actions.deployments.deploy import settings_command
 from molecule.node.documents.payload_store import PayloadStore

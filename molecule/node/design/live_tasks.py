@@ -18,13 +18,9 @@ from molecule.model.errors import Conflict, InvalidInput
 from molecule.model.operations import design
 from molecule.model.operations.declaration.base import USE_CONNECTION
 from molecule.model.operations.deployments import APPLY
-from molecule.node.access import (
-    apply_checks,
-    promotion_rules,
-    site_attachment_records,
-    version_permissions,
-)
+from molecule.node.access import apply_checks, promotion_rules, version_permissions
 from molecule.node.access.payloads.payload_guard import READ_PAYLOADS
+from molecule.node.access.records import site_attachment_records
 from molecule.node.design.worker_tasks import WorkerTasks
 from molecule.node.operation_handlers import ActionCall, View, handles_action
 from molecule.node.queries.deployed.deployed_files import DeployedFiles

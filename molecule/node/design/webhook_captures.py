@@ -19,7 +19,7 @@ from molecule.model.naming import http_path
 from molecule.model.naming.bearer_secrets import secret_digest, session_id
 from molecule.model.operations import webhook_captures as operations
 from molecule.node.access.payloads.payload_guard import READ_PAYLOADS
-from molecule.node.access.record_store import RecordKind, RecordStore
+from molecule.node.access.records.record_store import RecordKind, RecordStore
 from molecule.node.access.request_guard import current_caller
 from molecule.node.design import draft_store
 from molecule.node.operation_handlers import ActionCall, View, handles_action, handles_read

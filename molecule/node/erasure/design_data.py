@@ -6,7 +6,7 @@ from functools import partial
 from typing import Any, Final
 
 from molecule.model.codec import lossless_json
-from molecule.node.access import saved_tests
+from molecule.node.access.records import saved_tests
 from molecule.node.design import draft_store, webhook_captures
 from molecule.node.design.draft_store import DraftStore, StoredDraft
 from molecule.node.erasure.content.record_ids import RecordIds

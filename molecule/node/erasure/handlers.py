@@ -13,7 +13,7 @@ from molecule.model.operations.erasure import ERASE, EXPORT_DATA, SubjectArgumen
 from molecule.model.operations.executions import CANCEL_EXECUTION
 from molecule.model.responses.erasure import ErasureReport, ExportPage
 from molecule.node.access.payloads.payload_guard import READ_PAYLOADS
-from molecule.node.access.record_store import RecordStore
+from molecule.node.access.records.record_store import RecordStore
 from molecule.node.erasure import coverage, pinned_uploads
 from molecule.node.erasure.eraser import Eraser, Result, is_due
 from molecule.node.erasure.export import FIRST_PAGE, Exporter

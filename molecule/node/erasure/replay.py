@@ -15,7 +15,7 @@ from molecule.access.policy import Actor, ActorKind
 from molecule.cluster.rules.data import retention
 from molecule.model.errors import MoleculeError
 from molecule.model.naming.ids import ExecutionId
-from molecule.node.access.record_store import RecordStore
+from molecule.node.access.records.record_store import RecordStore
 from molecule.node.erasure import design_data, sync_links
 from molecule.node.erasure.content import plain_text
 from molecule.node.erasure.eraser import Eraser

@@ -8,7 +8,7 @@ from typing import Final
 
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.model.naming.ids import Digest
-from molecule.node.access.record_store import RecordStore
+from molecule.node.access.records.record_store import RecordStore
 from molecule.node.documents.dead_letter_reader import DeadLetterReader
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.erasure.content import plain_text

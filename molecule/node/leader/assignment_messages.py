@@ -28,7 +28,7 @@ from molecule.model.runtime import workloads
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.model.runtime.versions import version_traits
 from molecule.model.runtime.versions.version_traits import SCHEDULED
-from molecule.node.access import hold_records
+from molecule.node.access.records import hold_records
 from molecule.node.backup.ledger import ERASURE_KIND
 from molecule.storage.row_types import PayloadRow
 from molecule.wire.v1 import commands_pb2 as c

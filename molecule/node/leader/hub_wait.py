@@ -15,7 +15,7 @@ import structlog
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.records.access import HUB_WAIT_KIND, MANAGED_KIND
 from molecule.model.errors import MoleculeError
-from molecule.node.access.site_attachment_records import is_managed
+from molecule.node.access.records.site_attachment_records import is_managed
 from molecule.wire.v1 import commands_pb2 as c
 
 _log = structlog.get_logger()

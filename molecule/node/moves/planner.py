@@ -22,9 +22,9 @@ from molecule.model.hybrid.link_call_types import HUB
 from molecule.model.naming.ids import ProcessName, VersionId
 from molecule.model.runtime.versions.process_systems import ProcessSystems
 from molecule.model.settings import site_overrides
-from molecule.node.access import site_attachment_records
-from molecule.node.access.promotion_records import Content
-from molecule.node.access.record_store import RecordStore
+from molecule.node.access.records import site_attachment_records
+from molecule.node.access.records.promotion_records import Content
+from molecule.node.access.records.record_store import RecordStore
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.moves import fleet_plan, held_sites, missing_values, site_holds, unknown_pauses
 from molecule.node.moves.fleet_plan import ClusterChange, Evidence, Placement, Process, listed

@@ -7,8 +7,8 @@ from typing import Any, Final
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.records.credential import Credential, CredentialName
 from molecule.model.schemas.hybrid.recovery import DifferenceKind
-from molecule.node.access import site_attachment_records
-from molecule.node.access.record_store import RecordKind
+from molecule.node.access.records import site_attachment_records
+from molecule.node.access.records.record_store import RecordKind
 
 ABSENT: Final = "absent"
 _LISTED_MAX: Final = 5

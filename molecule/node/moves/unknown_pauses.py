@@ -6,7 +6,7 @@ from typing import Final
 
 from molecule.cluster.state.cluster_state import ClusterState, Pause
 from molecule.model.hybrid.link_call_types import HUB
-from molecule.node.access.record_store import RecordKind
+from molecule.node.access.records.record_store import RecordKind
 from molecule.node.moves.fleet_plan import ClusterChange, listed
 
 UNKNOWN_PAUSES: Final = RecordKind("site_pause_unknown", bool)

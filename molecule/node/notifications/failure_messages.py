@@ -17,9 +17,9 @@ from molecule.model.hybrid.current_policy import CurrentPolicy
 from molecule.model.hybrid.link_call_types import HUB
 from molecule.model.responses.sensitivity import ErrorCode, ErrorColumn, ErrorText, Metadata
 from molecule.model.settings.hybrid_settings import Shared
-from molecule.node.access import site_attachment_records
 from molecule.node.access.payloads.redaction import REDACTED, Redaction
-from molecule.node.access.site_attachment_records import HUB_URL, MANAGED, is_managed
+from molecule.node.access.records import site_attachment_records
+from molecule.node.access.records.site_attachment_records import HUB_URL, MANAGED, is_managed
 from molecule.node.notifications import approval_messages
 from molecule.node.notifications.approval_messages import ApprovalStatus
 

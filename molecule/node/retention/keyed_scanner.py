@@ -18,7 +18,7 @@ import structlog
 from molecule.access.policy import Actor, ActorKind
 from molecule.cluster.state.entry_changes import EntryResult
 from molecule.model.errors import MoleculeError
-from molecule.node.access.record_store import RecordStore
+from molecule.node.access.records.record_store import RecordStore
 from molecule.node.clocks import aligned_timers
 from molecule.node.replication.replica import Replica
 from molecule.node.retention import keyed_comparison

@@ -11,7 +11,7 @@ from molecule.model.errors import Conflict, InvalidInput, NotFound
 from molecule.model.operations import erasure
 from molecule.model.operations.declaration.base import NoArguments
 from molecule.model.operations.erasure import HoldArguments, PolicyArguments
-from molecule.node.access.record_store import RecordKind, RecordStore
+from molecule.node.access.records.record_store import RecordKind, RecordStore
 from molecule.node.operation_handlers import ActionCall, View, handles_action, handles_read
 from molecule.wire.v1 import commands_pb2 as c
 

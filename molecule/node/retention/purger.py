@@ -26,7 +26,7 @@ from molecule.model.errors import MoleculeError, OutcomeUnknown, StorageFull
 from molecule.model.runtime.disk_usage import DiskPressure
 from molecule.model.runtime.retention_classes import RetentionClass
 from molecule.model.settings.storage_settings import Retention
-from molecule.node.access import promotion_records, version_bases
+from molecule.node.access.records import promotion_records, version_bases
 from molecule.scheduler import retention_cutoffs
 from molecule.storage.retention_sql import Usage
 from molecule.wire.v1 import commands_pb2 as c

@@ -15,7 +15,7 @@ from molecule.model.operations.administration.cluster import (
 )
 from molecule.model.operations.declaration.base import NoArguments
 from molecule.node.access.encryption import ENCRYPTION
-from molecule.node.access.record_store import RecordStore
+from molecule.node.access.records.record_store import RecordStore
 from molecule.node.operation_handlers import ActionCall, View, handles_action, handles_read
 from molecule.node.retention.scrub_records import (
     REPORTS,

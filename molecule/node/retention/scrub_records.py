@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 from typing import Final
 
-from molecule.node.access.record_store import RecordKind
+from molecule.node.access.records.record_store import RecordKind
 
 
 @dataclass(frozen=True)

@@ -24,7 +24,7 @@ from molecule.config import NodeConfig
 from molecule.model.errors import MoleculeError, StorageFull, Unavailable
 from molecule.model.naming.ids import ExecutionId
 from molecule.model.runtime.execution_states import ExecutionState
-from molecule.node.access.record_store import RecordStore
+from molecule.node.access.records.record_store import RecordStore
 from molecule.node.clocks import aligned_timers
 from molecule.node.replication.read_barrier import ReadBarrier
 from molecule.node.replication.replica import Replica

@@ -18,7 +18,7 @@ from molecule.access.policy import Actor, ActorKind
 from molecule.cluster.rules.executions import stored_keys
 from molecule.cluster.state.cluster_state import ClusterState, Version
 from molecule.cluster.state.records.listener import Listener
-from molecule.component.listener_protocols import CHECKED_AUTHS
+from molecule.component.http.listener_protocols import CHECKED_AUTHS
 from molecule.model.errors import (
     InMaintenance,
     MoleculeError,

@@ -36,7 +36,8 @@ from molecule.model.naming import execution_ids
 from molecule.model.naming.ids import NodeId, ProcessName, VersionId
 from molecule.model.runtime import overload_error
 from molecule.model.runtime.versions import version_traits
-from molecule.node.access import promotion_rules, site_attachment_records
+from molecule.node.access import promotion_rules
+from molecule.node.access.records import site_attachment_records
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.replication import protobuf_conversion, rejections

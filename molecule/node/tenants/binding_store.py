@@ -21,8 +21,8 @@ from molecule.model.settings.credential_bindings import (
     StoredBindings,
     entries_of,
 )
-from molecule.node.access import site_attachment_records
-from molecule.node.access.record_store import RecordKind, RecordStore
+from molecule.node.access.records import site_attachment_records
+from molecule.node.access.records.record_store import RecordKind, RecordStore
 from molecule.node.queries.deployed.source_files import SourceQueries
 from molecule.node.tenants import destination_checks
 from molecule.node.tenants.destination_checks import Uses

@@ -11,8 +11,8 @@ from molecule.model.encoding import unified_diff
 from molecule.model.operations import promotions
 from molecule.model.operations.deployments import EXPORT_FILES
 from molecule.model.operations.environments import GET_OUTBOUND
-from molecule.node.access import promotion_records
-from molecule.node.access.promotion_records import OPEN, ChangeSet
+from molecule.node.access.records import promotion_records
+from molecule.node.access.records.promotion_records import OPEN, ChangeSet
 from molecule.node.access.request_guard import current_caller
 from molecule.node.operation_handlers import View, handles_read
 from molecule.node.tenants import promotion_diffs

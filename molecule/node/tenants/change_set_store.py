@@ -11,9 +11,9 @@ from typing import Final
 from molecule.access.policy import Actor
 from molecule.cluster.state.records.access import VALUE_BYTES_MAX
 from molecule.model.errors import Conflict, InvalidInput, NotFound
-from molecule.node.access.promotion_records import CHANGE_SETS, OPEN, ChangeSet
 from molecule.node.access.promotion_rules import CLEARANCES, Clearance, clearance_name
-from molecule.node.access.record_store import RecordKind, RecordStore
+from molecule.node.access.records.promotion_records import CHANGE_SETS, OPEN, ChangeSet
+from molecule.node.access.records.record_store import RecordKind, RecordStore
 from molecule.wire.v1 import commands_pb2 as c
 
 _SETTINGS: Final = RecordKind("change_set_settings", str)

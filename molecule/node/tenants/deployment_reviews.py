@@ -12,7 +12,7 @@ from molecule.model.naming.credential_references import is_name
 from molecule.model.naming.ids import ProcessName
 from molecule.model.operations import environments
 from molecule.node.access import version_permissions
-from molecule.node.access.promotion_records import ProcessChange
+from molecule.node.access.records.promotion_records import ProcessChange
 from molecule.node.clocks.time_slices import in_slices
 from molecule.node.operation_handlers import View, handles_read
 from molecule.node.queries.deployed.source_files import SourceQueries, find_version

@@ -25,8 +25,8 @@ from molecule.model.schemas.access.outbound import NewGrant
 from molecule.model.settings import outbound_grants
 from molecule.model.settings.outbound_grants import RECORDED, Grant, Grants
 from molecule.model.settings.outbound_list import ANY_URL, Destination, OutboundList
-from molecule.node.access.promotion_records import Content
-from molecule.node.access.record_store import RecordKind, RecordStore
+from molecule.node.access.records.promotion_records import Content
+from molecule.node.access.records.record_store import RecordKind, RecordStore
 from molecule.node.clocks.time_slices import in_slices
 from molecule.node.queries.deployed.source_files import SourceQueries
 from molecule.node.tenants.destination_checks import Uses

@@ -10,7 +10,7 @@ from molecule.definition.resources import environment_export, stored_connections
 from molecule.model.codec import lossless_json
 from molecule.model.encoding import unified_diff
 from molecule.model.naming.ids import ProcessName, VersionId
-from molecule.node.access.promotion_records import ProcessChange
+from molecule.node.access.records.promotion_records import ProcessChange
 from molecule.node.queries.deployed.source_files import SourceQueries
 
 

@@ -18,9 +18,10 @@ from molecule.definition.resources.environment_codec import is_strict, requires_
 from molecule.model.errors import ApprovalRequired, MoleculeError
 from molecule.model.naming.ids import ProcessName, VersionId
 from molecule.model.schemas.access.outbound import NewGrant
-from molecule.node.access import promotion_records, promotion_rules, site_attachment_records
-from molecule.node.access.promotion_records import OPEN, ChangeSet, Content, ProcessChange
+from molecule.node.access import promotion_rules
 from molecule.node.access.promotion_rules import PromotionRule
+from molecule.node.access.records import promotion_records, site_attachment_records
+from molecule.node.access.records.promotion_records import OPEN, ChangeSet, Content, ProcessChange
 from molecule.node.moves.planner import MovePlanner
 from molecule.node.queries.deployed.source_files import SourceQueries
 from molecule.node.replication import rejections

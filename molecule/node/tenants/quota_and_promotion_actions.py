@@ -8,7 +8,7 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.records.quota import QUOTA_KIND, RATE_KIND, Quota
 from molecule.model.operations import environments
 from molecule.node.access.promotion_rules import RULES, PromotionRule
-from molecule.node.access.record_store import RecordKind, RecordStore
+from molecule.node.access.records.record_store import RecordKind, RecordStore
 from molecule.node.operation_handlers import ActionCall, View, handles_action
 from molecule.node.queries.environments import require_environment
 from molecule.wire.v1 import commands_pb2 as c

@@ -14,7 +14,7 @@ from molecule.access.policy import Actor
 from molecule.model.errors import ReplayNotAccepted
 from molecule.model.operations.replays import REPLAY
 from molecule.model.responses.replays import ReplayVerdict
-from molecule.node.access.promotion_records import ChangeSet, Content
+from molecule.node.access.records.promotion_records import ChangeSet, Content
 
 _BY_SEVERITY: Final = ("empty", "same", "incomplete", "different", "failing")
 _PASSING: Final = ("empty", "same")

@@ -14,7 +14,7 @@ from molecule.cluster.state.cluster_state import ClusterState, Deployment
 from molecule.model.errors import Conflict, InvalidInput
 from molecule.model.naming.ids import ProcessName
 from molecule.model.operations.deployments import ApplyArguments
-from molecule.node.access.promotion_records import settings_digest
+from molecule.node.access.records.promotion_records import settings_digest
 from molecule.node.operation_handlers import ActionCall
 from molecule.node.queries.deployed.deployed_files import DeployedFiles
 from molecule.node.queries.deployed.source_files import short_version

@@ -12,7 +12,7 @@ from molecule.node.access.audit.key_digests import KeyDigests
 from molecule.node.access.audit.queries import AuditQueries
 from molecule.node.access.audit.stream.streamer import AuditStreamer
 from molecule.node.access.audit.writer import AuditWriter
-from molecule.node.access.record_store import RecordStore
+from molecule.node.access.records.record_store import RecordStore
 from molecule.node.access.resource_locator import ResourceLocator
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.replication.forwarder import Forwarder

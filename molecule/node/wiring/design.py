@@ -4,7 +4,7 @@ from collections.abc import Callable
 
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.config import Limits
-from molecule.node.access.record_store import RecordStore
+from molecule.node.access.records.record_store import RecordStore
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.design.draft_store import DraftStore
 from molecule.node.design.draft_writes import DraftWrites

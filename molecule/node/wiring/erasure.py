@@ -3,7 +3,7 @@
 from collections.abc import Callable
 
 from molecule.config import NodeConfig
-from molecule.node.access.record_store import RecordStore
+from molecule.node.access.records.record_store import RecordStore
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.erasure.eraser import Eraser
 from molecule.node.erasure.handlers import ErasureHandlers

@@ -26,7 +26,7 @@ from molecule.node.access.authorizer import Authorizer
 from molecule.node.access.encryption import EncryptionHandlers
 from molecule.node.access.identity.second_factors import SecondFactors
 from molecule.node.access.master_key_check import VoterKeys
-from molecule.node.access.record_store import RecordStore
+from molecule.node.access.records.record_store import RecordStore
 from molecule.node.access.request_guard import RequestGuard
 from molecule.node.access.rights_directory import RightsDirectory
 from molecule.node.access.work_credentials import WorkCredentials

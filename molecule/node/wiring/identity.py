@@ -28,7 +28,7 @@ from molecule.node.access.identity.token_resolver import IdentityDirectory
 from molecule.node.access.identity.tokens import TokenApi
 from molecule.node.access.identity.users import UserApi
 from molecule.node.access.oidc.single_sign_on import SingleSignOn
-from molecule.node.access.record_store import RecordStore
+from molecule.node.access.records.record_store import RecordStore
 from molecule.node.access.rights_directory import RightsDirectory
 from molecule.node.access.roles.subject_rights import Subjects
 from molecule.node.access.scim.actions import ScimActions

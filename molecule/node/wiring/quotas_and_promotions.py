@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.config import Limits
-from molecule.node.access.record_store import RecordStore
+from molecule.node.access.records.record_store import RecordStore
 from molecule.node.actions.deployments.promotions import PromotionActions
 from molecule.node.actions.deployments.sync_checks import SyncChecks
 from molecule.node.clocks.cluster_clock import wall_ms

@@ -1,7 +1,7 @@
 """Construct the handlers for roles, grants and permission checks."""
 
 from molecule.node.access.identity.token_resolver import IdentityDirectory
-from molecule.node.access.record_store import RecordStore
+from molecule.node.access.records.record_store import RecordStore
 from molecule.node.access.rights_directory import RightsDirectory
 from molecule.node.access.roles.actions import RoleActions
 from molecule.node.access.roles.permission_catalog import known_permissions

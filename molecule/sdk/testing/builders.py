@@ -14,7 +14,7 @@ from textwrap import dedent, indent
 from typing import Any
 
 from molecule.component.contract import CallContext, Emit, Reply, ReportSent, StepContext, Table
-from molecule.component.paging import perform_all
+from molecule.component.http.paging import perform_all
 from molecule.component.registry import Registry, discover
 from molecule.component.triggering import Trigger
 from molecule.config import Limits

@@ -7,7 +7,7 @@ from textwrap import dedent
 from typing import Any, Final
 
 from molecule.component.conversions import plain_yaml
-from molecule.component.paging import perform_all
+from molecule.component.http.paging import perform_all
 from molecule.component.registry import Component
 from molecule.component.spec import Example, Spec
 from molecule.data.lists import packed_lists

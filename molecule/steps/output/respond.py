@@ -6,8 +6,12 @@ from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.data_flow import PASSES
-from molecule.component.http_response import Answer
-from molecule.component.listener_protocols import HEADER_LENGTH_MAX, HEADER_NAME, RESERVED_HEADERS
+from molecule.component.http.http_response import Answer
+from molecule.component.http.listener_protocols import (
+    HEADER_LENGTH_MAX,
+    HEADER_NAME,
+    RESERVED_HEADERS,
+)
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import format_value

@@ -12,7 +12,7 @@ from dataclasses import asdict, dataclass
 from itertools import chain
 from typing import Final, Protocol
 
-from molecule.component.http_response import Answer
+from molecule.component.http.http_response import Answer
 from molecule.config import Limits
 from molecule.data.record_journal.journal import JournalPart
 from molecule.data.rows import long_results

@@ -8,8 +8,8 @@ from typing import Final
 
 import structlog
 
-from molecule.component.http_response import Answer
-from molecule.component.listener_protocols import ListenerApi
+from molecule.component.http.http_response import Answer
+from molecule.component.http.listener_protocols import ListenerApi
 from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.definition.resources.build_results import RunnableProcess
 from molecule.model.codec import payload

@@ -9,7 +9,7 @@ import asyncio
 from dataclasses import replace
 
 from molecule.component.contract import Reply
-from molecule.component.http_response import Answer
+from molecule.component.http.http_response import Answer
 from molecule.definition.process.model import StepNode
 from molecule.engine.protocol.instructions import Commit, Finish
 from molecule.worker.security.redaction import Redactor

@@ -15,8 +15,12 @@ from functools import partial
 import orjson
 import structlog
 
-from molecule.component.http_response import Answer
-from molecule.component.listener_protocols import ListenerSettings, ListeningTrigger, RawRequest
+from molecule.component.http.http_response import Answer
+from molecule.component.http.listener_protocols import (
+    ListenerSettings,
+    ListeningTrigger,
+    RawRequest,
+)
 from molecule.component.registry import Registry
 from molecule.config import Limits
 from molecule.definition import deployment_destinations, version_description

@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 
 from molecule.component.contract import StepContext
-from molecule.component.http_response import Answer
+from molecule.component.http.http_response import Answer
 from molecule.config import Limits
 from molecule.definition.process.model import StepNode
 from molecule.definition.resources.build_results import RunnableProcess

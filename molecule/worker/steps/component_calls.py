@@ -19,8 +19,8 @@ import structlog
 from molecule.component import contract
 from molecule.component.batches.ordered_writes import OrderedOperation, OrderedRequest
 from molecule.component.extensions.output_types import with_list_types, with_types
-from molecule.component.http_response import Answer
-from molecule.component.paging import perform_all
+from molecule.component.http.http_response import Answer
+from molecule.component.http.paging import perform_all
 from molecule.data.rows.row_batches import Rows
 from molecule.definition.process.model import StepNode
 from molecule.engine.flow import selection

@@ -17,7 +17,7 @@ from molecule.model.operations.declaration.base import ActionOperation
 from molecule.model.settings.hub_address import host_and_port
 from molecule.model.settings.hybrid_settings import HubSettings, SiteSettings
 from molecule.model.settings.security_settings import SecuritySettings
-from molecule.node.access.record_store import RecordStore
+from molecule.node.access.records.record_store import RecordStore
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.operation_handlers import find_handlers
 from molecule.node.wiring import hybrid

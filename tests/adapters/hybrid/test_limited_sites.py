@@ -10,7 +10,7 @@ from molecule.hybrid.deployment.desired_state import AttachedEnvironment
 from molecule.hybrid.deployment.site_sync import SiteSync
 from molecule.model.hybrid import deployment
 from molecule.model.hybrid.deployment import Abilities, EnvironmentStatus
-from molecule.node.access.site_attachment_records import Attachment
+from molecule.node.access.records.site_attachment_records import Attachment
 from molecule.node.actions.administration.backup_restore import start_refusal
 from tests.adapters.node.deployment_site import GREET, ORDERS, Site
 from tests.adapters.node.one_node import WITHIN_S

@@ -11,7 +11,7 @@ from molecule.hybrid.deployment import held_triggers, inherited_processes
 from molecule.hybrid.moves import dropped_sites
 from molecule.hybrid.records import SITES, SiteRecord
 from molecule.model.hybrid.deployment import Abilities, Wanted
-from molecule.node.access.site_attachment_records import ATTACHMENTS, SITES_ONLY, Attachment
+from molecule.node.access.records.site_attachment_records import ATTACHMENTS, SITES_ONLY, Attachment
 from molecule.node.moves import planner
 from tests.adapters.hybrid.test_limited_sites import synchronize
 from tests.adapters.node.deployment_site import Site

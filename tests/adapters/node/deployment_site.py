@@ -7,7 +7,7 @@ from molecule.access.policy import ADMIN
 from molecule.component.registry import discover
 from molecule.design import tasks
 from molecule.model.errors import InvalidProcess
-from molecule.node.access.record_store import RecordStore
+from molecule.node.access.records.record_store import RecordStore
 from molecule.node.actions.deployments.apply_plan import ApplyPlanner
 from molecule.node.actions.deployments.deploy import Deployer
 from molecule.node.actions.deployments.promote_rollback import VersionActions

@@ -12,7 +12,7 @@ from molecule.model.errors import MoleculeError, NoLeader
 from molecule.model.runtime.disk_usage import DiskPressure
 from molecule.node.access.authentication import Authenticator
 from molecule.node.access.authorizer import Authorizer
-from molecule.node.access.record_store import RecordStore
+from molecule.node.access.records.record_store import RecordStore
 from molecule.node.access.request_guard import RequestGuard
 from molecule.node.actions.administration.alerts import AlertActions
 from molecule.node.actions.administration.drain import DrainActions

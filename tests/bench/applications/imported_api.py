@@ -11,7 +11,7 @@ from typing import Any, Final
 from aiohttp import web
 
 from molecule.cli.local.cluster_folder import HOST
-from molecule.component.paging import perform_all
+from molecule.component.http.paging import perform_all
 from molecule.definition.imported.components import ImportedConnectors
 from molecule.sdk.testing import builders
 from tests.bench import machine

@@ -3,7 +3,7 @@
 import pytest
 
 from molecule.component.contract import Emit
-from molecule.component.http_response import Answer
+from molecule.component.http.http_response import Answer
 from molecule.model.errors import StepError
 from tests.components.builders import a_context, a_document, a_step
 

@@ -8,7 +8,7 @@ from dataclasses import replace
 import aiohttp
 from aiohttp import web
 
-from molecule.component.paging import perform_all
+from molecule.component.http.paging import perform_all
 from molecule.sdk import SubmissionRefused, testing
 from molecule.sdk.listeners import shared_group
 from tests.connectors.as2.identities import make_identity

@@ -9,7 +9,7 @@ from unittest import mock
 import pytest
 
 from molecule.component.contract import TableChange
-from molecule.component.paging import page_key
+from molecule.component.http.paging import page_key
 from molecule.connectors.edi import parsed_input
 from molecule.engine.protocol.instructions import Confirmed
 from molecule.model.codec.shared_values import EQUAL_ROWS_RULES

@@ -5,8 +5,8 @@ import json
 import jsonschema_rs
 import pytest
 
-from molecule.component.http_response import Answer
-from molecule.component.listener_protocols import ProcessBodies
+from molecule.component.http.http_response import Answer
+from molecule.component.http.listener_protocols import ProcessBodies
 from molecule.definition import version_description
 from molecule.model.document import Document
 from molecule.model.errors import StepError

@@ -13,8 +13,8 @@ from typing import Any
 import pytest
 from aiohttp import web
 
-from molecule.component.hmac_signatures import Signature
-from molecule.component.listener_protocols import RawRequest
+from molecule.component.http.hmac_signatures import Signature
+from molecule.component.http.listener_protocols import RawRequest
 from molecule.connector_base.http.connector import Http
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError, Unauthenticated

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from molecule.component.paging import perform_all
+from molecule.component.http.paging import perform_all
 from molecule.config import Limits
 from molecule.definition.process.parser import parse_process
 from molecule.model.effect import ErrorClass

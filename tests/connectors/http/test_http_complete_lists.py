@@ -9,7 +9,7 @@ from contextlib import nullcontext
 import pytest
 import yaml
 
-from molecule.component.paging import perform_all
+from molecule.component.http.paging import perform_all
 from molecule.model.errors import StepError
 from molecule.sdk import testing
 from tests.fakes.scripted_http import run, serving

@@ -10,7 +10,7 @@ from aiohttp import web
 from aiohttp.test_utils import RawTestServer
 
 from molecule import sdk
-from molecule.component.paging import perform_all
+from molecule.component.http.paging import perform_all
 from molecule.component.registry import discover
 from molecule.config import Limits
 from molecule.connector_base.file.read import PART_BYTES

@@ -5,7 +5,7 @@ import hmac
 
 import pytest
 
-from molecule.component.listener_protocols import ListeningTrigger, RawRequest
+from molecule.component.http.listener_protocols import ListeningTrigger, RawRequest
 from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.definition.process.model import ProcessDefinition
 from molecule.expression.names import Names

@@ -5,8 +5,8 @@ import json
 
 import pytest
 
-from molecule.component.http_response import Answer
-from molecule.component.listener_protocols import RawRequest
+from molecule.component.http.http_response import Answer
+from molecule.component.http.listener_protocols import RawRequest
 from molecule.config import Limits
 from molecule.definition.process.parser import parse_process
 from molecule.model.errors import Unauthenticated

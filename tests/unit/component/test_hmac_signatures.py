@@ -4,8 +4,8 @@ import base64
 
 import pytest
 
-from molecule.component.hmac_signatures import Signature
-from molecule.component.listener_protocols import RawRequest
+from molecule.component.http.hmac_signatures import Signature
+from molecule.component.http.listener_protocols import RawRequest
 from molecule.model.errors import InvalidConfig, Unauthenticated
 
 NOW_MS = 1_531_420_618_000

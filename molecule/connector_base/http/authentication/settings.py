@@ -7,8 +7,8 @@ import ssl
 from collections.abc import Mapping
 from typing import Any, Final
 
-from molecule.component.hmac_signatures import METHOD, PATH, Signature
-from molecule.component.listener_protocols import RawRequest
+from molecule.component.http.hmac_signatures import METHOD, PATH, Signature
+from molecule.component.http.listener_protocols import RawRequest
 from molecule.connector_base.http.authentication import cookie_sessions
 from molecule.connector_base.http.oauth2.settings import GRANTS, is_oauth2
 from molecule.connector_base.support import tls

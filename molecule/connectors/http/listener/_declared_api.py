@@ -7,7 +7,7 @@ from functools import cached_property
 from typing import Any, Final
 
 from molecule.component.config import Config
-from molecule.component.http_response import Answer
+from molecule.component.http.http_response import Answer
 from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.connectors.http.listener._parameters import read_parameters
 from molecule.connectors.http.listener._responses import Responses

@@ -4,8 +4,8 @@ from http.client import responses as status_phrases
 from typing import Any, Final
 
 from molecule.component.config import Config
-from molecule.component.listener_protocols import ProcessBodies
-from molecule.component.request_locations import Location
+from molecule.component.http.listener_protocols import ProcessBodies
+from molecule.component.http.request_locations import Location
 from molecule.connectors.http.listener._declared_api import XML, DeclaredApi, with_patterns
 from molecule.connectors.http.listener._parameters import Parameter
 from molecule.connectors.http.listener._responses import PROBLEM, WITHOUT_BODY, Responses

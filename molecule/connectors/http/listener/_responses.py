@@ -9,7 +9,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from molecule.component.config import Config
-from molecule.component.http_response import Answer
+from molecule.component.http.http_response import Answer
 from molecule.formats.schemas.json_schema import Schema
 from molecule.model.codec import lossless_json
 from molecule.model.errors import InvalidConfig, MoleculeError

@@ -6,9 +6,9 @@ from collections.abc import Mapping, Sequence
 from typing import Final, Protocol
 
 from molecule.component.config import Config
-from molecule.component.hmac_signatures import ENCODINGS, HASHES, Signature
-from molecule.component.listener_protocols import RawRequest
-from molecule.component.request_locations import Location, RequestParts
+from molecule.component.http.hmac_signatures import ENCODINGS, HASHES, Signature
+from molecule.component.http.listener_protocols import RawRequest
+from molecule.component.http.request_locations import Location, RequestParts
 from molecule.component.spec import Field
 from molecule.connectors.http.listener import handshakes
 from molecule.model.errors import InvalidConfig, Unauthenticated

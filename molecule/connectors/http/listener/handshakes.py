@@ -5,9 +5,9 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from molecule.component.config import Config
-from molecule.component.http_response import Answer
-from molecule.component.listener_protocols import HEADER_LENGTH_MAX, is_valid_response_header
-from molecule.component.request_locations import Location, RequestParts
+from molecule.component.http.http_response import Answer
+from molecule.component.http.listener_protocols import HEADER_LENGTH_MAX, is_valid_response_header
+from molecule.component.http.request_locations import Location, RequestParts
 from molecule.component.spec import Field
 from molecule.model.errors import InvalidConfig
 

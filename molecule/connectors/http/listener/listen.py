@@ -7,11 +7,11 @@ from typing import TYPE_CHECKING, Any, Final
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.data_flow import DataFlow, Extent
+from molecule.component.http.listener_protocols import ListenerSettings, ProcessBodies, RawRequest
+from molecule.component.http.request_locations import RequestParts
 from molecule.component.imported_api import WEBHOOK
 from molecule.component.keys import key_lists
-from molecule.component.listener_protocols import ListenerSettings, ProcessBodies, RawRequest
 from molecule.component.registry import trigger
-from molecule.component.request_locations import RequestParts
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.triggering import TriggerContext
 from molecule.config import Limits

@@ -15,7 +15,7 @@ from typing import Any, Final
 import orjson
 
 from molecule.component.contract import CallContext, FailedRecord, Receipt, Reply, Request
-from molecule.component.paging import page_key
+from molecule.component.http.paging import page_key
 from molecule.connector_base.http.responses.item_results import BulkReply, ItemResults
 from molecule.model.effect import PARTIAL_CODES, ErrorClass
 from molecule.model.errors import StepError

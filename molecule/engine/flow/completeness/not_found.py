@@ -4,7 +4,7 @@ Invariant: no other skipped step runs, because the conditions around them expect
 """
 
 from molecule.component.contract import StepContext
-from molecule.component.http_response import Answer
+from molecule.component.http.http_response import Answer
 from molecule.definition.analysis import step_roles
 from molecule.definition.process.model import OutputMode, ProcessDefinition, StepNode
 from molecule.engine.flow import step_contexts

@@ -14,7 +14,7 @@ from typing import Any, Final
 
 from molecule.access.policy import Actor, ActorKind
 from molecule.model.errors import Conflict, NoLeader, OutcomeUnknown
-from molecule.node.access.record_store import RecordKind, RecordStore
+from molecule.node.access.records.record_store import RecordKind, RecordStore
 from molecule.node.replication.read_barrier import ReadBarrier
 
 DETAIL: Final = "key_digests"

@@ -3,8 +3,8 @@
 from molecule.model.operations.declaration.scopes import Scope
 from molecule.node.access import authorizer
 from molecule.node.access.api_call import ApiCall
-from molecule.node.access.draft_records import DRAFTS
-from molecule.node.access.promotion_records import CHANGE_SETS
+from molecule.node.access.records.draft_records import DRAFTS
+from molecule.node.access.records.promotion_records import CHANGE_SETS
 from molecule.node.access.resource_locator import ResourceLocator
 
 

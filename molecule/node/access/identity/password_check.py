@@ -8,7 +8,7 @@ from molecule.model.errors import Forbidden, MoleculeError, Unauthenticated
 from molecule.node.access.identity.passwords import PasswordHasher
 from molecule.node.access.identity.records import LOCAL, USERS, Account
 from molecule.node.access.identity.throttle import SignInThrottle
-from molecule.node.access.record_store import RecordStore
+from molecule.node.access.records.record_store import RecordStore
 
 
 class PasswordCheck:

@@ -12,7 +12,7 @@ from typing import Any, Final
 from molecule.access.grants import Grant
 from molecule.model.errors import Forbidden
 from molecule.node.access.identity.records import USERS
-from molecule.node.access.record_store import RecordKind, RecordStore
+from molecule.node.access.records.record_store import RecordKind, RecordStore
 
 
 @dataclass(frozen=True, slots=True)

@@ -4,7 +4,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from molecule.access.policy import Actor, ActorKind
-from molecule.node.access.record_store import RecordKind
+from molecule.node.access.records.record_store import RecordKind
 
 LOCAL: Final = "local"
 """The provider of the users whose passwords the cluster stores."""

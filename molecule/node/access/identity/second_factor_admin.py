@@ -19,7 +19,7 @@ from molecule.node.access.identity.records import (
 from molecule.node.access.identity.second_factors import second_factor_deletions
 from molecule.node.access.identity.session_store import SessionStore
 from molecule.node.access.identity.token_resolver import IdentityDirectory
-from molecule.node.access.record_store import RecordStore
+from molecule.node.access.records.record_store import RecordStore
 from molecule.node.access.request_guard import current_caller
 from molecule.node.access.roles.validation import scope_of
 from molecule.node.operation_handlers import ActionCall, View, handles_action, handles_read

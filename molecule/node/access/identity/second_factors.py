@@ -21,7 +21,7 @@ from molecule.node.access.identity.records import (
     Enrollment,
     SecondFactor,
 )
-from molecule.node.access.record_store import RecordStore
+from molecule.node.access.records.record_store import RecordStore
 from molecule.vault.vault import Vault
 from molecule.wire.v1 import commands_pb2 as c
 

@@ -14,7 +14,7 @@ from molecule.access.policy import Actor
 from molecule.model.errors import MoleculeError
 from molecule.model.settings.security_settings import SecuritySettings
 from molecule.node.access.identity.records import LDAP, LOCAL, SESSIONS, Session
-from molecule.node.access.record_store import RecordStore
+from molecule.node.access.records.record_store import RecordStore
 
 _RENEWALS_PER_TIMEOUT: Final = 20
 _RENEWAL_WAIT_S: Final = 1.0

@@ -15,7 +15,7 @@ from molecule.model.naming.bearer_secrets import (
 from molecule.node.access.identity import provisioned
 from molecule.node.access.identity.records import LOCAL, SESSIONS, USERS, Session
 from molecule.node.access.identity.session_rules import SessionRules
-from molecule.node.access.record_store import RecordStore
+from molecule.node.access.records.record_store import RecordStore
 from molecule.node.operation_handlers import View
 from molecule.wire.v1 import commands_pb2 as c
 

@@ -10,7 +10,7 @@ from molecule.model.operations.access import identity
 from molecule.model.operations.declaration.base import NoArguments
 from molecule.node.access.identity.records import SESSIONS, TOKENS, Session
 from molecule.node.access.identity.session_store import SessionStore, session_view
-from molecule.node.access.record_store import RecordStore
+from molecule.node.access.records.record_store import RecordStore
 from molecule.node.access.request_guard import current_caller
 from molecule.node.access.rights_directory import GRANTS
 from molecule.node.operation_handlers import ActionCall, View, handles_action, handles_read

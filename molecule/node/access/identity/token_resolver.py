@@ -13,7 +13,7 @@ from molecule.model.naming.bearer_secrets import SESSION_PREFIX, secret_digest, 
 from molecule.node.access.identity import provisioned
 from molecule.node.access.identity.records import SESSIONS, TOKENS, USERS, ApiToken
 from molecule.node.access.identity.session_rules import SessionRules
-from molecule.node.access.record_store import RecordStore
+from molecule.node.access.records.record_store import RecordStore
 from molecule.node.access.rights_directory import GRANTS, ROLES, RightsDirectory
 from molecule.node.replication.read_barrier import ReadBarrier
 

@@ -13,7 +13,7 @@ from molecule.model.operations.access import identity
 from molecule.model.operations.declaration.base import NoArguments
 from molecule.node.access.identity import validation
 from molecule.node.access.identity.records import TOKENS, USERS, ApiToken
-from molecule.node.access.record_store import RecordStore
+from molecule.node.access.records.record_store import RecordStore
 from molecule.node.access.request_guard import current_caller
 from molecule.node.access.rights_directory import GRANTS, RightsDirectory
 from molecule.node.access.roles.validation import check_delegation

@@ -18,7 +18,7 @@ from molecule.node.access.identity.second_factors import second_factor_deletions
 from molecule.node.access.identity.session_store import SessionStore
 from molecule.node.access.identity.tokens import grant_deletions
 from molecule.node.access.last_admin import keep_an_admin
-from molecule.node.access.record_store import RecordStore
+from molecule.node.access.records.record_store import RecordStore
 from molecule.node.access.rights_directory import GRANTS, RightsDirectory, grant_name
 from molecule.node.access.roles.subject_rights import Subjects
 from molecule.node.access.roles.validation import check_delegation, scope_of

@@ -19,7 +19,7 @@ from molecule.node.access.identity.records import USERS
 from molecule.node.access.identity.session_store import SessionStore
 from molecule.node.access.identity.token_resolver import IdentityDirectory
 from molecule.node.access.oidc.claims import OidcIdentity
-from molecule.node.access.record_store import RecordStore
+from molecule.node.access.records.record_store import RecordStore
 from molecule.node.operation_handlers import ActionCall, View, handles_action, handles_read
 from molecule.wire.v1 import door_pb2 as d
 

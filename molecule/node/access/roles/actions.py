@@ -13,7 +13,7 @@ from molecule.model.operations.access import roles as role_operations
 from molecule.model.operations.declaration.base import NoArguments
 from molecule.node.access.identity.records import TOKENS
 from molecule.node.access.last_admin import keep_an_admin
-from molecule.node.access.record_store import RecordStore
+from molecule.node.access.records.record_store import RecordStore
 from molecule.node.access.rights_directory import GRANTS, ROLES, grant_name
 from molecule.node.access.roles import change_plan, site_grants, validation
 from molecule.node.access.roles.change_plan import ChangePlan

@@ -10,7 +10,7 @@ from molecule.access.policy import Actor
 from molecule.definition.syntax.findings import did_you_mean
 from molecule.model.errors import NotFound
 from molecule.model.operations.access import roles as role_operations
-from molecule.node.access.record_store import RecordStore
+from molecule.node.access.records.record_store import RecordStore
 from molecule.node.access.request_guard import current_caller
 from molecule.node.access.rights_directory import GRANTS, ROLES, RightsDirectory
 from molecule.node.access.roles import change_plan, site_grants, validation

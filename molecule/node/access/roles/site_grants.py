@@ -9,7 +9,7 @@ from molecule.access.grants import Grant
 from molecule.access.policy import Actor
 from molecule.model.errors import InvalidInput
 from molecule.model.naming.site_addresses import LABEL_PART
-from molecule.node.access.record_store import RecordKind, RecordStore
+from molecule.node.access.records.record_store import RecordKind, RecordStore
 
 _LABEL: Final = re.compile(f"{LABEL_PART.pattern}={LABEL_PART.pattern}")
 

@@ -7,7 +7,7 @@ from molecule.model.errors import NotFound
 from molecule.node.access.identity import provisioned
 from molecule.node.access.identity.records import SESSIONS, TOKENS, USERS, Session
 from molecule.node.access.identity.token_resolver import IdentityDirectory
-from molecule.node.access.record_store import RecordStore
+from molecule.node.access.records.record_store import RecordStore
 from molecule.node.access.rights_directory import RightsDirectory
 
 

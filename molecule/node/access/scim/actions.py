@@ -26,7 +26,7 @@ from molecule.node.access.identity.provisioned import (
 )
 from molecule.node.access.identity.records import SESSIONS, TOKENS, USERS
 from molecule.node.access.identity.tokens import grant_deletions
-from molecule.node.access.record_store import RecordKind, RecordStore
+from molecule.node.access.records.record_store import RecordKind, RecordStore
 from molecule.node.access.rights_directory import GRANTS, grant_name
 from molecule.node.access.scim.queries import members_by_group
 from molecule.node.operation_handlers import ActionCall, View, handles_action

@@ -13,7 +13,7 @@ from molecule.node.access.identity.provisioned import (
     fold,
 )
 from molecule.node.access.identity.records import SESSIONS, TOKENS, USERS
-from molecule.node.access.record_store import RecordStore
+from molecule.node.access.records.record_store import RecordStore
 from molecule.node.access.rights_directory import GRANTS
 from molecule.node.operation_handlers import View, handles_read
 

@@ -24,8 +24,9 @@ from molecule.model.operations.deployments import (
     PLAN_APPLY,
     ApplyArguments,
 )
-from molecule.node.access import site_attachment_records, visibility
+from molecule.node.access import visibility
 from molecule.node.access.apply_checks import ApplyChanges
+from molecule.node.access.records import site_attachment_records
 from molecule.node.actions.deployments import (
     affected_processes,
     changed_guarantees,

@@ -41,13 +41,9 @@ from molecule.model.hybrid.link_call_types import HUB
 from molecule.model.naming.ids import ProcessName, VersionId
 from molecule.model.operations.deployments import APPLY, ApplyArguments, MergeArguments
 from molecule.model.settings import site_overrides
-from molecule.node.access import (
-    apply_checks,
-    promotion_records,
-    saved_tests,
-    site_attachment_records,
-)
-from molecule.node.access.record_store import RecordStore
+from molecule.node.access import apply_checks
+from molecule.node.access.records import promotion_records, saved_tests, site_attachment_records
+from molecule.node.access.records.record_store import RecordStore
 from molecule.node.actions.deployments import (
     changed_guarantees,
     cluster_capacity,

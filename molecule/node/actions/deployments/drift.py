@@ -14,8 +14,8 @@ from molecule.model.errors import ApprovalRequired, Conflict
 from molecule.model.naming.ids import ProcessName
 from molecule.model.operations.connections import GET_CONNECTION_FILES
 from molecule.model.operations.deployments import GET_VERSION
-from molecule.node.access.promotion_records import CHANGE_SETS
-from molecule.node.access.record_store import RecordStore
+from molecule.node.access.records.promotion_records import CHANGE_SETS
+from molecule.node.access.records.record_store import RecordStore
 from molecule.node.queries.deployed import setting_origin, version_origin
 from molecule.node.queries.deployed.setting_origin import STORED_FILE, digest
 from molecule.node.queries.deployed.source_files import SourceQueries, short_version

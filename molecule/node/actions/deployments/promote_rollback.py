@@ -34,7 +34,8 @@ from molecule.model.operations.deployments import (
     PromoteArguments,
     RollbackArguments,
 )
-from molecule.node.access import site_attachment_records, version_permissions
+from molecule.node.access import version_permissions
+from molecule.node.access.records import site_attachment_records
 from molecule.node.actions import change_reason
 from molecule.node.actions.deployments import (
     cluster_capacity,

@@ -12,8 +12,9 @@ from molecule.model.errors import Conflict, Forbidden, MoleculeError, OutcomeUnk
 from molecule.model.naming.ids import ProcessName, VersionId
 from molecule.model.operations import promotions
 from molecule.model.operations.environments import ALLOW_OUTBOUND
-from molecule.node.access import promotion_records, promotion_rules
-from molecule.node.access.promotion_records import OPEN, ChangeSet, Status
+from molecule.node.access import promotion_rules
+from molecule.node.access.records import promotion_records
+from molecule.node.access.records.promotion_records import OPEN, ChangeSet, Status
 from molecule.node.actions import change_reason
 from molecule.node.actions.deployments import (
     cluster_capacity,

@@ -5,7 +5,7 @@ from typing import Final
 
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.model.runtime.versions import process_sites
-from molecule.node.access.site_attachment_records import attached_clusters
+from molecule.node.access.records.site_attachment_records import attached_clusters
 from molecule.node.queries.deployed.source_files import SourceQueries
 from molecule.wire.v1 import worker_pb2 as w
 

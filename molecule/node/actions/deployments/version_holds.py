@@ -18,7 +18,7 @@ from molecule.definition import package as packages
 from molecule.model.errors import MoleculeError
 from molecule.model.naming.ids import VersionId
 from molecule.model.runtime.versions import hold_actors
-from molecule.node.access import hold_records
+from molecule.node.access.records import hold_records
 from molecule.node.clocks.time_slices import in_slices
 from molecule.node.queries.deployed import held_versions
 from molecule.node.queries.deployed.source_files import SourceQueries, short_version

@@ -28,7 +28,7 @@ from molecule.model.operations.connections import (
     CredentialArguments,
 )
 from molecule.model.operations.declaration.base import NoArguments
-from molecule.node.access import site_attachment_records
+from molecule.node.access.records import site_attachment_records
 from molecule.node.access.work_credentials import WorkCredentials
 from molecule.node.backup.runner import BackupRunner
 from molecule.node.operation_handlers import ActionCall, View, handles_action

@@ -8,7 +8,7 @@ from molecule.model.operations import environments
 from molecule.model.operations.declaration.base import NoArguments
 from molecule.model.settings import outbound_grants
 from molecule.model.settings.outbound_list import RECORD_KIND, OutboundList
-from molecule.node.access.record_store import RecordKind
+from molecule.node.access.records.record_store import RecordKind
 from molecule.node.access.request_guard import current_caller
 from molecule.node.operation_handlers import ActionCall, View, handles_action, handles_read
 from molecule.node.replication import upgrade_guard

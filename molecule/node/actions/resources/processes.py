@@ -9,7 +9,7 @@ from molecule.model.errors import Conflict
 from molecule.model.naming.ids import ProcessName
 from molecule.model.operations import processes
 from molecule.model.runtime.versions import hold_actors
-from molecule.node.access import hold_records
+from molecule.node.access.records import hold_records
 from molecule.node.actions import change_reason
 from molecule.node.operation_handlers import ActionCall, CatchUp, View, handles_action
 from molecule.node.replication import protobuf_conversion, rejections

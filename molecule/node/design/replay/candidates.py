@@ -24,14 +24,10 @@ from molecule.model.operations.processes import DRY_RUN
 from molecule.model.operations.promotions import GET_PROMOTION
 from molecule.model.operations.replays import ReplayArguments
 from molecule.model.responses.replays import ReplayedVersion
-from molecule.node.access import (
-    apply_checks,
-    promotion_rules,
-    site_attachment_records,
-    version_permissions,
-)
+from molecule.node.access import apply_checks, promotion_rules, version_permissions
 from molecule.node.access.payloads.payload_guard import READ_PAYLOADS
-from molecule.node.access.promotion_records import OPEN
+from molecule.node.access.records import site_attachment_records
+from molecule.node.access.records.promotion_records import OPEN
 from molecule.node.actions.deployments.merging import edits, promoted_versions, repositories
 from molecule.node.actions.deployments.merging.deployment_merge import DeploymentMerge
 from molecule.node.design.worker_tasks import WorkerTasks

@@ -16,7 +16,7 @@ from molecule.definition.resources.environment_codec import requires_replay
 from molecule.model.codec import lossless_json
 from molecule.model.errors import Conflict, MoleculeError
 from molecule.model.naming.ids import ProcessName, VersionId
-from molecule.node.access.promotion_records import Content, outdated_part, settings_digest
+from molecule.node.access.records.promotion_records import Content, outdated_part, settings_digest
 from molecule.node.clocks.time_slices import in_slices
 from molecule.node.design.replay.candidates import Comparison, Side
 from molecule.node.design.replay.pages import WINDOW_MS, Replays

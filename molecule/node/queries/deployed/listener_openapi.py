@@ -17,7 +17,7 @@ from molecule.model.hybrid import site_header
 from molecule.model.naming import http_path
 from molecule.model.operations.declaration.base import SUBMIT
 from molecule.model.operations.deployments import GET_OPENAPI, GET_VERSION
-from molecule.node.access.record_store import RecordStore
+from molecule.node.access.records.record_store import RecordStore
 from molecule.node.access.request_guard import current_caller
 from molecule.node.access.roles import site_grants
 from molecule.node.operation_handlers import View, handles_read

@@ -16,8 +16,8 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.definition.resources import settings_tree, stored_connections
 from molecule.definition.resources.settings_tree import KeyPath
 from molecule.model.codec import lossless_json
-from molecule.node.access import version_bases
-from molecule.node.access.record_store import RecordKind
+from molecule.node.access.records import version_bases
+from molecule.node.access.records.record_store import RecordKind
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 

@@ -22,8 +22,9 @@ from molecule.model.naming.ids import ProcessName
 from molecule.model.operations.deployments import EXPORT_FILES, GET_VERSION
 from molecule.model.runtime.versions import guarantee_lines
 from molecule.model.settings import site_overrides
-from molecule.node.access import saved_tests, version_permissions, visibility
+from molecule.node.access import version_permissions, visibility
 from molecule.node.access.payloads.payload_guard import READ_PAYLOADS
+from molecule.node.access.records import saved_tests
 from molecule.node.access.request_guard import current_caller
 from molecule.node.clocks.time_slices import in_slices
 from molecule.node.documents.package_cache import ReadPackage

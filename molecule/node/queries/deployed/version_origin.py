@@ -7,7 +7,7 @@ import orjson
 
 from molecule.cluster.state.cluster_state import ClusterState, Version
 from molecule.model.naming.ids import ProcessName, VersionId
-from molecule.node.access.record_store import RecordKind
+from molecule.node.access.records.record_store import RecordKind
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 

@@ -24,7 +24,7 @@ from molecule.node.access.api_call import ApiCall
 from molecule.node.access.authorizer import Authorizer
 from molecule.node.access.identity import throttle, tokens
 from molecule.node.access.identity.session_store import SESSION_LIFETIME_MS
-from molecule.node.access.record_store import RecordStore
+from molecule.node.access.records.record_store import RecordStore
 from molecule.node.access.request_guard import RequestGuard
 from molecule.node.access.rights_directory import GRANTS, RightsDirectory, grant_name
 from molecule.node.actions.router import ActionRouter

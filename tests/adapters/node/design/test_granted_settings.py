@@ -19,8 +19,8 @@ from molecule.definition import package
 from molecule.definition.resources import stored_connections
 from molecule.model.errors import ApprovalRequired, InvalidInput, StepError
 from molecule.model.settings.outbound_list import RECORD_KIND, OutboundList
-from molecule.node.access.promotion_records import settings_digest
-from molecule.node.access.record_store import RecordKind
+from molecule.node.access.records.promotion_records import settings_digest
+from molecule.node.access.records.record_store import RecordKind
 from molecule.node.tenants.single_process_deployment import SettingsChange
 from molecule.worker.security import outbound_check
 from molecule.worker.security.credential_store import Credentials

@@ -6,8 +6,8 @@ import pytest
 
 from molecule.access.policy import ADMIN
 from molecule.api.schemas.versions import Activated, ApplyPlanShape
-from molecule.node.access import version_bases
 from molecule.node.access.promotion_rules import RULES, PromotionRule
+from molecule.node.access.records import version_bases
 from tests.adapters.node.deployment_site import DESK, DEV, GREET, ORDERS
 from tests.adapters.node.design.test_drift import MOVED, ORDERS_FILE, REPOSITORY, TABLE
 from tests.adapters.node.one_node import WITHIN_S

@@ -6,7 +6,7 @@ import pytest
 from molecule.access.policy import ADMIN
 from molecule.cluster.apply import StateMachine
 from molecule.cluster.invariants import state_checks
-from molecule.node.access.record_store import RecordStore
+from molecule.node.access.records.record_store import RecordStore
 from molecule.node.actions.router import ActionRouter
 from molecule.node.erasure.sources import Sources
 from molecule.node.replication.read_barrier import ReadBarrier

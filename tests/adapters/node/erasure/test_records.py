@@ -20,7 +20,7 @@ from molecule.model.codec import payload
 from molecule.model.document import Document
 from molecule.model.encoding import dead_letter_batches
 from molecule.model.operations.erasure import ERASE, EXPORT_DATA, PLACE_HOLD, RELEASE_HOLD
-from molecule.node.access.draft_records import Draft
+from molecule.node.access.records.draft_records import Draft
 from molecule.node.design import draft_store, webhook_captures
 from molecule.node.erasure import coverage
 from molecule.node.erasure.content import plain_text

@@ -3,7 +3,7 @@
 import pytest
 
 from molecule.access.policy import Actor, ActorKind
-from molecule.node.access.record_store import RecordStore
+from molecule.node.access.records.record_store import RecordStore
 from molecule.node.retention import keyed_comparison
 from molecule.node.retention.keyed_comparison import REPORTS, REQUEST, REQUESTS, ScanReport
 from molecule.node.retention.keyed_scanner import KeyedScanner

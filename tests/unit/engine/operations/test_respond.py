@@ -1,6 +1,6 @@
 """`respond`: the response travels with a command that is sent immediately."""
 
-from molecule.component.http_response import Answer
+from molecule.component.http.http_response import Answer
 from molecule.engine.protocol.instructions import Commit, Instruction
 from tests.fakes.executions import Execution, a_process, documents
 

@@ -14,7 +14,8 @@ from molecule.model.network.probes import ProbeResult
 from molecule.model.settings.hybrid_settings import SiteSettings
 from molecule.model.settings.network_settings import NetworkSettings
 from molecule.model.settings.security_settings import SecuritySettings
-from molecule.node.access import promotion_rules, site_attachment_records
+from molecule.node.access import promotion_rules
+from molecule.node.access.records import site_attachment_records
 
 ERP = Endpoint(environment="prod", connection="erp", host="erp.test", port=443)
 VERDICTS = {

@@ -12,7 +12,7 @@ from molecule.hybrid.deployment.rollout_stages import (
     resume,
     start,
 )
-from molecule.node.access.site_attachment_records import Attachment
+from molecule.node.access.records.site_attachment_records import Attachment
 
 ATTACHMENT = Attachment(labels={"kind": "plant"}, stages=("a", "b"), soak_ms=100, failures_max=1)
 NEW = Rollout("r1", ATTACHMENT.stages, started_at_ms=1, unproven_since_ms=1)

@@ -8,7 +8,7 @@ from molecule.hybrid.monitoring.report_store import SITE_REPORTS, ReportStore
 from molecule.hybrid.monitoring.site_views import Site
 from molecule.hybrid.records import SITES, SiteRecord
 from molecule.model.hybrid.report import SendReport, SiteReport
-from molecule.node.access.record_store import RecordStore
+from molecule.node.access.records.record_store import RecordStore
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.unit.cluster.builders import NOW_MS, Replica
 

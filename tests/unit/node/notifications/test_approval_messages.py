@@ -15,7 +15,7 @@ from molecule.hybrid.residency import Residency
 from molecule.model.alerting.notification_routes import Route
 from molecule.model.errors import Unavailable
 from molecule.model.settings.hybrid_settings import SiteSettings
-from molecule.node.access.site_attachment_records import MANAGED
+from molecule.node.access.records.site_attachment_records import MANAGED
 from molecule.node.notifications.approval_messages import ApprovalStatus
 from molecule.node.notifications.failure_messages import FailureMessages
 from molecule.worker.services import notification_formats as formats

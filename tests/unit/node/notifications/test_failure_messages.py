@@ -7,7 +7,7 @@ import pytest
 from molecule.hybrid.residency import Residency
 from molecule.model.alerting.notification_routes import Route
 from molecule.model.settings.hybrid_settings import SiteSettings
-from molecule.node.access.site_attachment_records import MANAGED
+from molecule.node.access.records.site_attachment_records import MANAGED
 from molecule.node.notifications.failure_messages import FailureMessages
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.unit.cluster.builders import ENVIRONMENT, Replica

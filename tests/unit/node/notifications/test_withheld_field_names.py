@@ -6,7 +6,7 @@ import pytest
 
 from molecule.hybrid.residency import Residency
 from molecule.model.settings.hybrid_settings import SiteSettings
-from molecule.node.access.site_attachment_records import MANAGED
+from molecule.node.access.records.site_attachment_records import MANAGED
 from molecule.node.monitoring.alert_evaluator import notice_for_alert
 from molecule.node.notifications.failure_messages import FailureMessages
 

@@ -7,7 +7,12 @@ import pytest
 
 from molecule.cluster.rules.data import version_numbers
 from molecule.cluster.state.records.access import AccessRecord
-from molecule.node.access.promotion_records import CHANGE_SETS, ChangeSet, Content, ProcessChange
+from molecule.node.access.records.promotion_records import (
+    CHANGE_SETS,
+    ChangeSet,
+    Content,
+    ProcessChange,
+)
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.unit.cluster.builders import ENVIRONMENT, stored
 from tests.unit.cluster.node_handlers.test_restore_commands import check

@@ -21,7 +21,7 @@ from molecule.model.operations.access import audit
 from molecule.node.access.audit.stream.otlp_sink import OtlpSink
 from molecule.node.access.audit.stream.sink import DeliveryFailed, Record, Sink
 from molecule.node.access.audit.stream.syslog_sink import SyslogSink
-from molecule.node.access.record_store import RecordKind, RecordStore
+from molecule.node.access.records.record_store import RecordKind, RecordStore
 from molecule.node.clocks import aligned_timers
 from molecule.node.operation_handlers import View, handles_read
 from molecule.node.replication.read_barrier import ReadBarrier

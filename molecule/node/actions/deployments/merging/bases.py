@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 from molecule.model.operations.deployments import APPLY
-from molecule.node.access import version_bases
+from molecule.node.access.records import version_bases
 from molecule.node.actions.deployments import drift
 from molecule.node.actions.deployments.merging.deployment_merge import DeploymentMerge
 from molecule.node.queries.deployed import version_origin

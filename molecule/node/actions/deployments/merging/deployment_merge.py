@@ -18,9 +18,9 @@ from molecule.definition.resources.three_way_merge import Contents, Difference
 from molecule.model.errors import Conflict, InvalidProcess
 from molecule.model.naming.ids import ProcessName, VersionId
 from molecule.model.operations.deployments import EXPORT_FILES, GET_VERSION, MergeArguments
-from molecule.node.access import saved_tests, version_bases
-from molecule.node.access.promotion_records import settings_digest
-from molecule.node.access.saved_tests import SavedTests
+from molecule.node.access.records import saved_tests, version_bases
+from molecule.node.access.records.promotion_records import settings_digest
+from molecule.node.access.records.saved_tests import SavedTests
 from molecule.node.queries.deployed.source_files import SourceQueries
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w

@@ -7,7 +7,8 @@ from molecule.definition.imported.connector_file import is_connector_file
 from molecule.definition.resources import settings_tree
 from molecule.definition.resources.three_way_merge import Contents
 from molecule.model.errors import InvalidInput
-from molecule.node.access import saved_tests, version_permissions
+from molecule.node.access import version_permissions
+from molecule.node.access.records import saved_tests
 from molecule.node.actions.deployments.merging import versions
 from molecule.node.actions.deployments.merging.deployment_merge import DeploymentMerge, texts_of
 from molecule.node.clocks.time_slices import in_slices

@@ -11,10 +11,10 @@ from molecule.definition.resources import three_way_merge
 from molecule.definition.resources.three_way_merge import Contents
 from molecule.model.errors import ApprovalRequired, MoleculeError
 from molecule.model.operations.deployments import SAVED_TESTS_BYTES_MAX
-from molecule.node.access import promotion_records, saved_tests
 from molecule.node.access.payloads.payload_guard import READ_PAYLOADS
-from molecule.node.access.record_store import RecordStore
-from molecule.node.access.saved_tests import SavedTests
+from molecule.node.access.records import promotion_records, saved_tests
+from molecule.node.access.records.record_store import RecordStore
+from molecule.node.access.records.saved_tests import SavedTests
 from molecule.node.actions.deployments.merging.deployment_merge import DeploymentMerge, texts_of
 from molecule.node.clocks.time_slices import in_slices
 from molecule.wire.v1 import commands_pb2 as c

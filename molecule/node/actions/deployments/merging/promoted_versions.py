@@ -8,8 +8,8 @@ from typing import Any, Final
 from molecule.access import policy
 from molecule.access.grants import Resource
 from molecule.cluster.state.cluster_state import ClusterState, Deployment
-from molecule.node.access import saved_tests, version_bases
 from molecule.node.access.payloads.payload_guard import READ_PAYLOADS
+from molecule.node.access.records import saved_tests, version_bases
 from molecule.node.actions.deployments.merging import process_tests, versions
 from molecule.node.actions.deployments.merging.deployment_merge import DeploymentMerge
 from molecule.node.queries.deployed import setting_origin

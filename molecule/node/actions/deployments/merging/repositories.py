@@ -10,7 +10,7 @@ from typing import Any
 from molecule.definition.resources import environment_export, settings_tree, stored_connections
 from molecule.definition.resources.settings_tree import KeyPath
 from molecule.definition.resources.three_way_merge import Contents
-from molecule.node.access import version_bases
+from molecule.node.access.records import version_bases
 from molecule.node.actions.deployments.merging import needed_settings, versions
 from molecule.node.actions.deployments.merging.deployment_merge import DeploymentMerge, texts_of
 from molecule.node.clocks.time_slices import in_slices

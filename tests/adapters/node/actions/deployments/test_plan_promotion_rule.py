@@ -5,7 +5,7 @@ import pytest
 from molecule.access.policy import ADMIN
 from molecule.model import errors
 from molecule.node.access.promotion_rules import RULES, PromotionRule
-from molecule.node.access.record_store import RecordStore
+from molecule.node.access.records.record_store import RecordStore
 from molecule.node.clocks.cluster_clock import wall_ms
 from tests.adapters.node.deployment_site import DEV, GREET, Site
 from tests.adapters.node.one_node import WITHIN_S

@@ -8,7 +8,7 @@ from molecule.access.grants import Resource
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.model.naming.ids import ProcessName
 from molecule.model.settings.outbound_grants import Grant
-from molecule.node.access.record_store import RecordKind
+from molecule.node.access.records.record_store import RecordKind
 from molecule.wire.v1 import commands_pb2 as c
 
 Status = Literal["pending", "approved", "deployed", "rejected", "withdrawn"]

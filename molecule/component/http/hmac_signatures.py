@@ -10,7 +10,7 @@ import re
 from collections.abc import Callable, Mapping, Sequence
 from typing import Final
 
-from molecule.component.listener_protocols import RawRequest
+from molecule.component.http.listener_protocols import RawRequest
 from molecule.model import instants
 from molecule.model.errors import InvalidConfig, Unauthenticated
 

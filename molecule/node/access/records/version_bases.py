@@ -10,8 +10,8 @@ from typing import Final
 from molecule.cluster.handlers.deployments.deployment_commands import FORMER_MAX
 from molecule.cluster.state.cluster_state import ClusterState, Deployment
 from molecule.model.naming.ids import ProcessName
-from molecule.node.access.promotion_records import CHANGE_SETS
-from molecule.node.access.record_store import RecordKind
+from molecule.node.access.records.promotion_records import CHANGE_SETS
+from molecule.node.access.records.record_store import RecordKind
 from molecule.wire.v1 import commands_pb2 as c
 
 

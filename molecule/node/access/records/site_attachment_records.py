@@ -14,7 +14,7 @@ from molecule.cluster.state.records.access import (
 )
 from molecule.model.errors import Conflict
 from molecule.model.hybrid.link_call_types import HUB
-from molecule.node.access.record_store import RecordKind
+from molecule.node.access.records.record_store import RecordKind
 
 
 @dataclass(frozen=True, slots=True)

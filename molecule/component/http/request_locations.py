@@ -6,8 +6,8 @@ from functools import cached_property
 from typing import Any, Final, Self
 from urllib.parse import parse_qsl
 
-from molecule.component.hmac_signatures import PATH
-from molecule.component.listener_protocols import RawRequest
+from molecule.component.http.hmac_signatures import PATH
+from molecule.component.http.listener_protocols import RawRequest
 from molecule.model.codec import lossless_json
 from molecule.model.errors import InvalidConfig
 

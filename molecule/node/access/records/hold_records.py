@@ -4,7 +4,7 @@ from typing import Final
 
 from molecule.cluster.state.cluster_state import RULES_VERSION, ClusterState, Deployment
 from molecule.model.runtime.versions.hold_actors import ACTIVE_VERSION, EXECUTIONS
-from molecule.node.access.record_store import RecordKind
+from molecule.node.access.records.record_store import RecordKind
 from molecule.wire.v1 import commands_pb2 as c
 
 _RELEASES: Final = RecordKind("released_hold", bool)

@@ -13,8 +13,8 @@ from typing import Final
 import orjson
 
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.node.access import version_bases
-from molecule.node.access.record_store import RecordKind
+from molecule.node.access.records import version_bases
+from molecule.node.access.records.record_store import RecordKind
 from molecule.wire.v1 import commands_pb2 as c
 
 FOLDER: Final = "tests/"

@@ -5,7 +5,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final, Protocol, runtime_checkable
 
-from molecule.component.http_response import Answer
+from molecule.component.http.http_response import Answer
 from molecule.expression.names import Names
 from molecule.model.document import Document
 

@@ -1,0 +1,1 @@
+"""The types and helpers that HTTP steps and listeners share."""

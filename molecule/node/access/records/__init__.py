@@ -1,0 +1,1 @@
+"""The replicated records of access control, drafts, promotions and sites."""
