@@ -40,7 +40,9 @@ async def client(server: Program) -> AsyncIterator[Redis]:
 
 
 async def publish(client: Redis, *flights: str) -> None:
-    send = "{type: redis.publish, connection: r, stream: late, format: json, headers: {carrier: UA}}"
+    send = (
+        "{type: redis.publish, connection: r, stream: late, format: json, headers: {carrier: UA}}"
+    )
     for flight in flights:
         await performed(client, send, flight, key=f"e/{flight}")
 

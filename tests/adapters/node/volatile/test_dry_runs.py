@@ -188,7 +188,7 @@ async def test_nothing_is_claimed_started_or_asked_of_people(node: Node) -> None
     node.process = a_process("""
 steps:
   - {id: new, type: dedup, key: n}
-  - {id: sure, type: approval, show: {n: n}}
+  - {id: sure, type: approval, show: {n: n}, on_reject: stop}
   - {id: more, type: dispatch, process: orders, wait: true, output: {into: more}}
   - {id: rest, type: wait, for: 2d}
 """)
