@@ -148,7 +148,7 @@ def test_the_name_of_a_later_built_in_decides_nothing(monkeypatch):
     assert destinations.are_known(displacing("edi"))
 
     later = replace(connectors["edi"], spec=replace(connectors["edi"].spec, since="0.9.0"))
-    monkeypatch.setitem(connectors, "edi", later)
+    monkeypatch.setattr(destinations, "built_in_connector", {"edi": later}.get)
     assert not destinations.are_known(displacing("edi"))
 
 
