@@ -12,7 +12,7 @@ from molecule.definition.resources.build_results import ParsedRepository, Runnab
 from molecule.definition.syntax.findings import did_you_mean
 from molecule.design import linting, simulation
 from molecule.design.bounded_samples import Budget, Sample
-from molecule.design.simulation import TIME_S_MAX
+from molecule.design.simulation import TIME_S_MAX, is_read
 from molecule.design.step_recorder import StepReached, StepRecorder
 from molecule.design.task_input import TaskInput
 from molecule.engine.protocol.failures import Failure
@@ -144,10 +144,13 @@ class DraftRun:
         except MissingAnswer as error:
             result = execution.result_so_far("NEEDS_RESPONSE")
             step = next(iter(prepared.targets.unanswered.values()), None)
+            is_write = step is not None and step.kind == "operation" and not is_read(step)
+            example_of = simulation.assumed_answer if is_write else simulation.example_answer
             details["missing_response"] = {
                 "step": step.path if step else "",
                 "message": str(error).partition(", and the test case has no answer")[0],
-                "example": simulation.example_answer(step) if step else None,
+                "example": example_of(step) if step else None,
+                "is_write": is_write,
             }
         except TimeoutError, EndlessExecution:
             result = execution.result_so_far("FAILED")

@@ -28,6 +28,7 @@ from molecule.engine.protocol.instructions import (
     RunStep,
 )
 from molecule.engine.state.run_state import StepObserver
+from molecule.model.effect import Effect
 from molecule.model.types.field_types import FieldTypes
 from molecule.rehearsal.case_files import Case
 from molecule.rehearsal.in_memory_cluster import InMemoryCluster
@@ -67,6 +68,20 @@ class PinnedTargets(MockTargets):
             return super()._unanswered(item)
         self.unanswered[item.step.path] = item.step
         return example_answer(item.step)
+
+
+def is_read(step: StepNode) -> bool:
+    """Return whether a step only reads. Declaring a write as `effect: pure` does not count."""
+    return step.effect is Effect.PURE and step.component.effect is Effect.PURE
+
+
+def assumed_answer(step: StepNode) -> Any:
+    """Return a response with which a write succeeds: its returned columns, or else an `id`."""
+    if step.spec.output_schema is not None and step.spec.output_schema.root:
+        return example_answer(step)
+    returned = step.capabilities.returned_columns
+    row = dict.fromkeys(sorted(returned.names) if returned and returned.names else ["id"], 1)
+    return {"status": 200, "body": row} if step.is_over_http else row
 
 
 def example_answer(step: StepNode) -> Any:

@@ -33,6 +33,7 @@ class StepSendBody(StepRunBody):
     """The request that returned `confirmation`, with the `answers` that it returned added."""
 
     confirmation: str = Field(max_length=128)
+    roll_back: bool = Field(False, description="Run a transaction, but do not commit it.")
 
 
 class SyncPlanBody(LiveBody):

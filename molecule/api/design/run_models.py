@@ -61,6 +61,7 @@ class MissingResponse(Shape):
     step: str
     message: str
     example: Any
+    is_write: bool = Field(description="Whether a real response would change the target.")
 
 
 class RunEffect(Shape):

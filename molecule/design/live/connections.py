@@ -33,6 +33,8 @@ TIME_S_MAX: Final = 30
 """The time that a task may take. The node waits for `worker_reply_ms_max`, by default 60 s."""
 _CLOSE_S: Final = 2
 
+type _Send = Callable[[PerformRequest, Any, CallContext], Awaitable[Reply | Failure]]
+
 
 @dataclass(frozen=True, slots=True)
 class LiveServices:
@@ -105,6 +107,7 @@ class DraftConnections:
         self,
         item: PerformRequest,
         wrap: Callable[[Any], Any] = lambda client: client,
+        send: _Send = component_calls.perform,
         **options: Any,
     ) -> Reply | Failure:
         """Send one request once. `wrap` may replace the client, and `options` set call fields."""
@@ -122,7 +125,7 @@ class DraftConnections:
         )
         client = wrap(step.client_from(clients))
         try:
-            result = await component_calls.perform(item, client, call)
+            result = await send(item, client, call)
         except MoleculeError as error:
             return self.failure(error).at(step.path)
         return self._redact_failure(result) if isinstance(result, Failure) else result

@@ -122,6 +122,8 @@ class Recording:
     """The tables or columns of the first reply that declares any."""
     pages: list[dict[str, Any]] = field(default_factory=list)
     """The replies that `read_pages` has received."""
+    reply: Reply | None = None
+    """The latest reply, which may contain secrets."""
     calls: int = 0
     _rows: list[sample_types.TypedRecord] = field(default_factory=list)
     _bytes: int = 0
@@ -186,6 +188,11 @@ class Recording:
             self.answers.append(REPEAT_LAST)
         return failure
 
+    def keep(self, item: PerformRequest, reply: Reply) -> None:
+        """Record the reply that a step has received inside a transaction."""
+        if not self._is_full:
+            self._add(item, [self._of_rows(item, reply, None, is_cut=False)])
+
     @property
     def _is_full(self) -> bool:
         return self.calls >= CALLS_MAX or self._bytes >= BYTES_MAX
@@ -214,6 +221,7 @@ class Recording:
             if responses:
                 answers = await asyncio.to_thread(self._of_responses, responses)
             return self._add(item, answers)
+        self.reply = result
         rows = result.rows if isinstance(result, LocatedReply) else builder and builder.file_rows
         if rows:
             unread = islice(rows.describe_unread(), DOCUMENTS_MAX)

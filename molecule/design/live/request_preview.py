@@ -11,6 +11,8 @@ from typing import Any, Final, Self
 
 from molecule.component.config import Config
 from molecule.component.network import optional_text
+from molecule.definition.analysis import step_roles
+from molecule.definition.process.model import StepNode
 from molecule.definition.resources import destinations
 from molecule.definition.resources.build_results import Connection
 from molecule.engine.protocol.instructions import PerformRequest
@@ -37,12 +39,17 @@ class Attempt:
             raise InvalidInput("confirmation: must be the one that came with the request's preview")
         return cls(int(match[1]), match[2])
 
-    def confirmation(self, item: PerformRequest, connections: Sequence[Connection]) -> str:
+    def confirmation(
+        self, item: PerformRequest, connections: Sequence[Connection], files: Mapping[str, bytes]
+    ) -> str:
         """Return a string that differs if the request, its step or its connections differ."""
         request = [item.step.type, item.request.target, item.request.body, item.effect_key]
         digest = hashlib.sha256(payload.encode_value(request))
         settings = [_step_settings(item), *map(_connection_settings, connections)]
         digest.update(lossless_json.dumps(settings))
+        if item.block is not None:  # Its statements are computed only while it runs.
+            for path in sorted(files):
+                digest.update(files[path])
         return f"{self.at_ms}.{self.name}.{digest.hexdigest()}"
 
 
@@ -55,7 +62,12 @@ def describe(item: PerformRequest, connections: Sequence[Connection]) -> dict[st
         "credentials": [name for each in connections for name in each.credentials],
         "headers": {},
         "settings": {},
+        "is_transaction": item.block is not None,
+        "has_key": item.step.once_per is not None or item.step.effect_key is not None,
     }
+    if item.block is not None:
+        members = [one for one in step_roles.nested(item.step.members) if one.kind == "operation"]
+        return view | {"settings": {one.id: _summary(one) for one in members}} | _content(body)
     if not isinstance(body, Mapping):
         return view | _content(body)
     if "base_url" in connection.config and {"method", "path", "headers"} <= body.keys():
@@ -70,6 +82,12 @@ def describe(item: PerformRequest, connections: Sequence[Connection]) -> dict[st
         return view | _content(body)
     rest = {name: value for name, value in body.items() if name != "content"}
     return view | {"settings": _step_settings(item) | readable(rest)} | _content(body["content"])
+
+
+def _summary(step: StepNode) -> str:
+    settings = _literals(step.config, step.spec.fields)
+    subject = settings.get("table") or settings.get("statement") or settings.get("routine") or ""
+    return f"{step.type} {subject}".strip()
 
 
 def destinations_of(connections: Sequence[Connection]) -> list[str]:

@@ -4,29 +4,36 @@ The draft is simulated as usual, to build the step's requests. A read that has n
 is then performed, recorded and replayed, so the result is what later draft runs will see.
 
 Invariant: a write is sent only by `send`, at most once, and only if it equals the confirmed one.
+A step of a transaction is never written without the rest of its block.
 """
 
 import asyncio
 from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
-from typing import Any, Final
+from itertools import takewhile
+from typing import Any, Final, override
 
 from molecule.component.contract import CallContext, Reply
+from molecule.definition.analysis import step_roles
 from molecule.definition.process.model import OutputMode, StepNode
 from molecule.design import draft_runs, simulation
 from molecule.design.live import request_preview
 from molecule.design.live.connections import TIME_S_MAX, DraftConnections
 from molecule.design.live.recording import Recording
 from molecule.design.live.request_preview import Attempt
+from molecule.design.live.transaction_trials import TransactionTrial
+from molecule.design.simulation import is_read
 from molecule.design.task_input import TaskInput
+from molecule.engine.operations import record_keys
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.failures import Failure
-from molecule.engine.protocol.instructions import PerformRequest
-from molecule.model.effect import Effect
+from molecule.engine.protocol.instructions import BlockInput, PerformRequest, PlannedIntent
 from molecule.model.errors import InvalidInput
 from molecule.model.naming.ids import EffectKey
+from molecule.model.records.record_keys import NOT_KEPT, RESULT_BYTES_MAX, RecordKey
 from molecule.rehearsal.case_files import Case
+from molecule.rehearsal.mock_targets import REPEAT_LAST
 from molecule.rehearsal.simulation_dependencies import LocalExecutor
 
 _THREADS: Final = ThreadPoolExecutor(4, thread_name_prefix="design-live")
@@ -49,11 +56,6 @@ class _Interrupted(BaseException):
     """Ends the simulation. No step's error handling may catch this."""
 
 
-def is_read(step: StepNode) -> bool:
-    """Return whether a step only reads. Declaring a write as `effect: pure` does not count."""
-    return step.effect is Effect.PURE and step.component.effect is Effect.PURE
-
-
 class _LiveTargets(simulation.PinnedTargets):
     """Performs the chosen step's reads and those without a response, and stops at its write."""
 
@@ -73,6 +75,14 @@ class _LiveTargets(simulation.PinnedTargets):
         self.failure: Failure | None = None
         self.failed_response: dict[str, Any] | None = None
         self.write: PerformRequest | None = None
+        self.records: dict[EffectKey, RecordKey] = {}
+        """The `once_per` keys of the chosen step's requests."""
+
+    @override
+    def record_intent(self, intent: PlannedIntent) -> None:
+        super().record_intent(intent)
+        if intent.step == self._chosen.path and self._chosen.once_per and intent.record:
+            self.records[intent.effect_key] = intent.record
 
     async def perform(self, item: PerformRequest, call: CallContext) -> Reply | Failure:
         step = item.step
@@ -115,6 +125,15 @@ class _Simulated:
     write: PerformRequest | None = None
     read_from: tuple[str, ...] = ()
     """The connections through which reads were performed."""
+    record: RecordKey | None = None
+    """The `once_per` key of the write."""
+
+    def record_view(self, attempt: Attempt) -> dict[str, Any]:
+        """Return the key for the node, which checks and stores it."""
+        if (key := self.record) is None:
+            return {}
+        digests = {"digest": key.digest.hex(), "request": key.request.hex()}
+        return {"record": {**digests, "keep_ms": key.keep_ms, "sender": f"draft-{attempt.name}"}}
 
 
 async def run(task: TaskInput, connections: DraftConnections) -> dict[str, Any]:
@@ -129,28 +148,43 @@ async def run(task: TaskInput, connections: DraftConnections) -> dict[str, Any]:
     return report | {
         "state": "NEEDS_CONFIRMATION",
         "request": connections.redact(request_preview.describe(item, used)),
-        "confirmation": attempt.confirmation(item, used),
+        "confirmation": attempt.confirmation(item, used, task.files),
+        **simulated.record_view(attempt),
     }
 
 
 async def send(task: TaskInput, connections: DraftConnections) -> dict[str, Any]:
-    """Send the first request of a step that writes. Raises `InvalidInput` if it has changed."""
-    confirmation = task.arguments["confirmation"]
+    """Send the first request of a step that writes. Raises `InvalidInput` if it has changed.
+
+    If the node has not reserved the request's `once_per` key yet, return that key instead.
+    """
+    confirmation, rolls_back = task.arguments["confirmation"], bool(task.arguments.get("roll_back"))
     attempt = Attempt.of(confirmation)
     # This ends before the task's own limit, whose error would imply that nothing was sent.
     deadline = asyncio.get_running_loop().time() + TIME_S_MAX
-    item = (await _simulate(task, connections, attempt)).write
+    simulated = await _simulate(task, connections, attempt)
+    item, key = simulated.write, None if rolls_back else simulated.record
     used = [await connections.resolve(name) for name in item.step.connections] if item else []
-    if item is None or attempt.confirmation(item, used) != confirmation:
+    reserved = task.arguments["reserved"]
+    is_same_record = reserved in ("", key.digest.hex() if key else "")
+    if not (item and is_same_record) or attempt.confirmation(item, used, task.files) != confirmation:
         raise InvalidInput(
             "nothing was sent, because the request is no longer the one that was confirmed: run "
             "the step again to review it"
         )
+    if rolls_back and item.block is None:
+        raise InvalidInput(f"roll_back: {item.step.id} is not in a transaction")
+    if key and not reserved:
+        return {**_NOTHING, **simulated.record_view(attempt)}
     recording = Recording(connections)
+    recordings = {item.step.path: recording}
     report = {**_NOTHING, "destinations": request_preview.destinations_of(used), "calls": 1}
     try:
         async with asyncio.timeout_at(deadline):
-            failure = await recording.write(item)
+            if item.block is None:
+                failure = await recording.write(item)
+            else:
+                failure = await _transact(item, item.block, recordings, rolls_back=rolls_back)
     except TimeoutError:
         error = {"code": "timeout", "message": "no response in time", "step": item.step.path}
         return report | {"state": "IN_DOUBT", "error": error}
@@ -159,13 +193,62 @@ async def send(task: TaskInput, connections: DraftConnections) -> dict[str, Any]
         state = "FAILED" if is_definite else "IN_DOUBT"
         report["response"] = recording.failed_response
         return report | {"state": state, "error": draft_runs.failure_view(failure)}
-    return report | {
-        "state": "DONE",
-        "answers": {item.step.path: recording.answers} if recording.answers else {},
-        "answer_types": {item.step.path: recording.types} if recording.types else {},
-        "documents": recording.documents,
-        "notes": list(recording.notes),
+    report |= {"state": "DONE", "documents": recording.documents, **_pins(recordings)}
+    return report | ({"stored_result": _stored_result(recording)} if key else {})
+
+
+async def _transact(
+    item: PerformRequest, block: BlockInput, recordings: dict[str, Recording], *, rolls_back: bool
+) -> Failure | None:
+    """Run a whole block, and add the replies of its steps to `recordings`."""
+    own = recordings[item.step.path]
+    replies: list[tuple[PerformRequest, Reply]] = []
+
+    async def run_block(item: PerformRequest, client: Any, call: CallContext) -> Reply | Failure:
+        unobserved = replace(block, observer=None, inspect=None)
+        trial = TransactionTrial(item, unobserved, call, rolls_back=rolls_back, replies=replies)
+        return await trial.run(client)
+
+    result = await own.connections.perform(item, send=run_block, is_once=True)
+    if isinstance(result, Failure):
+        return result
+    own.reply = result
+    if not replies and item.step.effect_key:
+        own.notes["The database already has this record's key, so no step ran."] = None
+    for member, reply in replies:
+        if member.step.output.is_used:
+            recordings.setdefault(member.step.path, Recording(own.connections)).keep(member, reply)
+    for recording in recordings.values():
+        recording.answers += [REPEAT_LAST] if recording.answers else []
+    return None
+
+
+def _stored_result(recording: Recording) -> str | None:
+    """Return the result to store with a key, or None if only a part of the record has arrived."""
+    reply = recording.reply
+    if reply is None or reply.failed_records or reply.next_request is not None:
+        return None
+    values = tuple(recording.connections.redact(list(reply.values)))
+    result = record_keys.encode_result(values, reply.types, {})
+    return (result if len(result) <= RESULT_BYTES_MAX else NOT_KEPT).decode()
+
+
+def _pins(recordings: Mapping[str, Recording]) -> dict[str, Any]:
+    answered = {path: each for path, each in recordings.items() if each.answers}
+    return {
+        "answers": {path: each.answers for path, each in answered.items()},
+        "answer_types": {path: each.types for path, each in answered.items() if each.types},
+        "notes": list(dict.fromkeys(note for each in recordings.values() for note in each.notes)),
     }
+
+
+def _unit_of(step: StepNode, steps: Mapping[str, StepNode]) -> StepNode:
+    """Return a step's transaction, unless the step reads before the block has written anything."""
+    for block in steps.values():
+        if block.members and step_roles.is_inside(step.path, block):
+            members = (one for one in step_roles.nested(block.members) if one.kind == "operation")
+            return step if any(one is step for one in takewhile(is_read, members)) else block
+    return step
 
 
 async def _simulate(task: TaskInput, connections: DraftConnections, attempt: Attempt) -> _Simulated:
@@ -185,7 +268,7 @@ def _simulate_here(
     step = draft.step(task.arguments["step"], field="step")
     if step.kind != "operation" or not step.connections:
         raise InvalidInput(f"step: {step.id} uses no connection, so a draft run already runs it")
-    pages = task.arguments.get("pages")
+    step, pages = _unit_of(step, draft.steps), task.arguments.get("pages")
     if pages and not is_read(step):
         raise InvalidInput(f"pages: {step.id} writes, so it has no pages to read")
     targets = _LiveTargets(draft.case, step, connections, loop, pages)
@@ -205,13 +288,11 @@ def _simulate_here(
     view = {
         **_NOTHING,
         "state": "DONE",
-        "answers": {path: each.answers for path, each in recordings.items()},
-        "answer_types": {path: each.types for path, each in recordings.items() if each.types},
+        **_pins(recordings),
         "documents": own.documents,
         "structure": own.structure,
         "calls": own.calls,
         "unread_rows": own.unread_rows,
-        "notes": list(dict.fromkeys(note for each in recordings.values() for note in each.notes)),
     }
     if paged is not None:
         view |= {"pages": paged.pages, "calls": paged.calls}
@@ -225,8 +306,11 @@ def _simulate_here(
     called = [*recordings, *([targets.failure.step] if targets.failure else [])]
     called += [step.path] if paged else []
     read_from = {name: None for path in called for name in draft.steps[path].connections}
-    write = targets.write and replace(targets.write, effect_key=_key(targets.write, attempt))
-    return _Simulated(view, write, tuple(read_from))
+    if (write := targets.write) is None:
+        return _Simulated(view, None, tuple(read_from))
+    record = targets.records[write.effect_key] if step.once_per else None
+    keyed = replace(write, effect_key=_key(write, attempt))
+    return _Simulated(view, keyed, tuple(read_from), record)
 
 
 def _key(item: PerformRequest, attempt: Attempt) -> EffectKey:

@@ -1,6 +1,6 @@
 """Compute the key of the record that a request is for, and report what became of its effect."""
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from typing import Any, Final
 
 from molecule.component.contract import NormalizesRequests, Reply, Request
@@ -133,7 +133,8 @@ def on_verified(run: Run, frame: Effects, reply: Reply) -> None:
 
 
 def _stored_result(run: Run, frame: Effects, values: tuple[Any, ...], types: FieldTypes) -> bytes:
-    result = _encode(run, values, types) if _keeps_result(run, frame, values) else NOT_KEPT
+    is_kept = _keeps_result(run, frame, values)
+    result = encode_result(values, types, run.quoted) if is_kept else NOT_KEPT
     room_bytes = run.limits.entry_bytes_max // _SHARE_OF_ENTRY - run.unsent.result_bytes
     if len(result) > min(RESULT_BYTES_MAX, room_bytes):
         result = NOT_KEPT
@@ -149,11 +150,12 @@ def _keeps_result(run: Run, frame: Effects, values: tuple[Any, ...]) -> bool:
     return step_outcomes.unused_result(run, node, document, values) is not None
 
 
-def _encode(run: Run, values: tuple[Any, ...], types: FieldTypes) -> bytes:
+def encode_result(values: tuple[Any, ...], types: FieldTypes, quoted: Mapping[str, str]) -> bytes:
+    """Return a reply's values as a key stores them, with the secrets that they may quote."""
     if any(isinstance(value, Stored) for value in values):
         return NOT_KEPT
     # The execution that gets the result must redact the same secrets.
-    facts = {"types": dict(types), "quoted": run.quoted} if types or run.quoted else {}
+    facts = {"types": dict(types), "quoted": quoted} if types or quoted else {}
     return payload.encode_entry({"value": list(values), "properties": facts})
 
 

@@ -31,19 +31,17 @@ _SHARED_FOLDERS: Final = ("connections/", "connectors/", "environments/")
 
 
 class LiveTasks:
-    """Runs steps and reads triggers of drafts, and lets other handlers use their connections."""
+    """Reads the triggers and syncs of drafts, and lets other handlers use their connections."""
 
     def __init__(self, tasks: WorkerTasks, deployed: DeployedFiles, grants: GrantStore) -> None:
         self._tasks, self._deployed, self._grants = tasks, deployed, grants
 
-    @handles_action(design.RUN_STEP)
     @handles_action(design.READ_TRIGGER)
     @handles_action(design.PLAN_SYNC_DRAFT)
     async def _read(self, call: ActionCall[design.TaskArguments]) -> View:
         deployed = await self.admit_process(call)
         task = Task(call.operation.name)
-        result = await self._tasks.run(task, call.arguments["options"], call.files, deployed)
-        return result | {"may_send": allows_writes(deployed)} if "request" in result else result
+        return await self._tasks.run(task, call.arguments["options"], call.files, deployed)
 
     @handles_action(design.READ_SYNC_SIDE)
     async def _read_side(self, call: ActionCall[design.TaskArguments]) -> View:

@@ -182,6 +182,7 @@ ERRORS: Final[Mapping[str, tuple[type[MoleculeError], str]]] = {
     # Erasure and legal holds
     "legal_hold": (Conflict, "the legal hold {hold} protects this data: release the hold first"),
     "erasure_outdated": (Conflict, "the data changed during the erasure: repeat the erasure"),
+    "record_taken": (Conflict, "nothing was sent, because the record is already being sent"),
     "import_outdated": (Conflict, "an erasure was made during the import: repeat the import"),
     # Bulk actions
     "bulks_running": (

@@ -6,6 +6,7 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.config import Limits
 from molecule.node.access.records.record_store import RecordStore
 from molecule.node.clocks.cluster_clock import wall_ms
+from molecule.node.design.draft_keys import DraftKeys
 from molecule.node.design.draft_store import DraftStore
 from molecule.node.design.draft_writes import DraftWrites
 from molecule.node.design.drafts import DraftHandlers
@@ -23,6 +24,7 @@ from molecule.node.queries.deployed.deployed_files import DeployedFiles
 from molecule.node.queries.deployed.listener_openapi import OpenApiQueries
 from molecule.node.queries.deployed.source_files import SourceQueries
 from molecule.node.queries.executions.lookup import ExecutionQueries
+from molecule.node.replication.forwarder import Forwarder
 from molecule.node.submission.submitter import AskWorker
 from molecule.node.tenants.change_set_store import ChangeSetStore
 from molecule.node.tenants.grant_store import GrantStore
@@ -56,6 +58,7 @@ def build_design_handlers(
     records: RecordStore,
     store: StateStore,
     payloads: PayloadStore,
+    forwarder: Forwarder,
     limits: Limits,
     trusts_hub: bool = False,
 ) -> tuple[object, ...]:
@@ -71,7 +74,7 @@ def build_design_handlers(
         GuideQueries(),
         EditingActions(tasks, deployed),
         live,
-        DraftWrites(live, tasks, records, wall_ms),
+        DraftWrites(live, tasks, records, DraftKeys(state, forwarder), wall_ms),
         DraftHandlers(DraftStore(records, state), wall_ms),
         ExecutionCaseQueries(state, executions, sources, store, payloads, tasks),
         WebhookCaptureHandlers(records, wall_ms),

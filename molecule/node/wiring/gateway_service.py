@@ -249,6 +249,7 @@ def build_gateway_service(deps: GatewayDependencies) -> GatewayService:
             records=deps.records,
             store=deps.store,
             payloads=deps.payloads,
+            forwarder=deps.forwarder,
         ),
         *build_connection_handlers(
             trusts_hub=deps.config.security.trust_hub,

@@ -100,9 +100,12 @@ def import_execution(
 
 
 def import_records(state: ClusterState, command: ImportRecords, changes: Changes) -> Outcome:
-    """Add keys and writes that this cluster has lost, so that they are checked like local ones."""
+    """Add the keys and writes of a lost execution or of a draft, so that later ones check them."""
     if _has_erasure_after(state, command.erasures_index):
         return Rejected("import_outdated")
+    wanted = (key.name for key in command.keys if key.must_be_free)
+    if not all(once_per_record.Record(state, command.environment, one).is_new for one in wanted):
+        return Rejected("record_taken")
     for key in command.keys:
         once_per_record.on_imported(state, command.environment, key)
     if command.reconciled:

@@ -271,9 +271,14 @@ def on_reopened(state: ClusterState, execution: Execution, intent: Intent) -> No
 
 
 def on_imported(state: ClusterState, environment: str, key: ImportedKey) -> None:
-    """Remember an effect from a data-loss window, unless this cluster knows at least as much."""
+    """Remember an effect that no execution here has had, unless the cluster knows as much."""
     record = Record(state, environment, key.name)
     row = record.row
+    if key.is_refused:
+        if row.last.execution == key.execution:
+            record.forget_last()
+            record.save()
+        return
     is_known = row.HasField("last") and (key.is_uncertain or not row.last.is_uncertain)
     if is_known or key.expires_at_ms <= state.time_ms:
         return

@@ -86,6 +86,12 @@ class WritePreview(Shape):
     content: Payload[str] = Field(description="Base64 if `is_binary` is set.")
     is_binary: RequestDetail[bool]
     size_bytes: RequestDetail[int]
+    is_transaction: Metadata[bool] = Field(
+        default=False, description="Whether it is a whole block, which can be rolled back."
+    )
+    has_key: Metadata[bool] = Field(
+        default=False, description="Whether the deployed process will know that it was sent."
+    )
 
 
 class LiveResult(SiteResponse):
@@ -113,8 +119,11 @@ class StepPage(Shape):
 class StepRun(LiveResult):
     """The outcome of running one step."""
 
-    state: Metadata[Literal["DONE", "NEEDS_CONFIRMATION", "FAILED", "IN_DOUBT", "INVALID"]] = Field(
+    state: Metadata[
+        Literal["DONE", "NEEDS_CONFIRMATION", "ALREADY_SENT", "FAILED", "IN_DOUBT", "INVALID"]
+    ] = Field(
         description="NEEDS_CONFIRMATION: the step writes, and nothing was sent; see `request`. "
+        "ALREADY_SENT: the record's `once_per` key is taken, so nothing was sent. "
         "IN_DOUBT: the write may have taken effect."
     )
     answers: Payload[dict[str, Any]] = Field(

@@ -27,6 +27,7 @@ class DesignApi:
             records=site.records,
             store=node.store,
             payloads=node.payloads,
+            forwarder=node.forwarder,
             limits=node.limits,
         )
         owners += site.tenants.handlers

@@ -64,7 +64,7 @@ async def shop(services):
             link = f'<{request.url.with_query(page=page + 1)}>; rel="next"'
             has_next = page < int(request.headers["X-Pages"])
             return web.json_response([{"page": page}], headers={"Link": link} if has_next else {})
-        status = 503 if request.path.endswith("down") else 200
+        status = {"down": 503, "refuses": 400}.get(request.path.rpartition("/")[2], 200)
         body = {"path": request.path, "key": request.headers["X-API-Key"]}
         return web.json_response(body, status=status, headers={"Set-Cookie": "session=1"})
 
