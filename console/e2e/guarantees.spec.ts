@@ -48,7 +48,7 @@ test("the designer, the plan and the process's page show the guarantees", async 
   await button("YAML").click();
   await page.getByRole("button", { name: /^1 error/ }).click();
   const problems = page.getByRole("region", { name: "Problems" });
-  await problems.getByRole("button", { name: /missing_once_per/ }).click();
+  await problems.getByRole("button", { name: /Which field identifies a record/ }).click();
   await button("Guarantees").click();
   await expect(topic("once")).toContainText("at most once within one run");
 

@@ -82,7 +82,7 @@ export const StepCard = memo(function StepCard(props: Props) {
           </span>
         )}{" "}
         {props.isOnce && (
-          <span data-tone="accent" title="This step is never repeated, even after a failover.">
+          <span data-tone="accent" title="This step handles each record only once, in any run.">
             once
           </span>
         )}{" "}

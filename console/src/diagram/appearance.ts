@@ -90,12 +90,8 @@ export function captionOf(list: StepList): string {
   return condition ? `${list.name}: ${condition}` : list.name;
 }
 
-const ONCE_TYPES = /^(sql\.(execute|insert|call)|mail\.send|.+\.publish)$/;
-
-/** Predict whether a step has the effect class `once`, from its fields and the built-in defaults. */
-export function runsOnce(fields: Fields): boolean {
-  if (fields.exactly_once === true || fields.target_honours_key === true) return false;
-  if (fields.effect) return fields.effect === "once";
-  if (fields.type === "http.request") return /^(POST|PATCH)$/.test(brief(fields.method));
-  return ONCE_TYPES.test(brief(fields.type));
+/** Return whether a step names the records that it must not repeat in any later run. */
+export function runsOnce({ type, once_per, effect_key, exactly_once }: Fields): boolean {
+  const recordsKeys = exactly_once ?? type === "transaction";
+  return once_per != null || (effect_key != null && recordsKeys === true);
 }

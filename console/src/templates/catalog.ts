@@ -8,6 +8,7 @@ import {
   Database,
   FileSpreadsheet,
   FileUp,
+  FolderDown,
   FolderInput,
   Forward,
   Layers,
@@ -110,6 +111,12 @@ export const TEMPLATES: readonly Template[] = [
     title: "Replicate tables",
     icon: Layers,
     summary: "Keep a Delta Lake copy of all tables of a database.",
+  },
+  {
+    id: "folder-to-database",
+    title: "Watched folder to database",
+    icon: FolderDown,
+    summary: "Load each new CSV or Excel file. Bad rows wait to be corrected.",
   },
   {
     id: "folder-to-api",

@@ -18,6 +18,8 @@ interface DialogProps {
   size?: "normal" | "wide" | "full";
   /** Whether closing loses input. By default, it does if the user has changed a visible field. */
   isUnsaved?: boolean;
+  /** Whether only a button closes the dialog, because its content cannot be shown again. */
+  isPersistent?: boolean;
   onClose: () => void;
   children: ReactNode;
 }
@@ -25,13 +27,18 @@ interface DialogProps {
 const DismissContext = createContext(() => {});
 
 /** A modal dialog, which is open for as long as it is rendered. It asks before it loses input. */
-export function Dialog({ title, size, isUnsaved, onClose, children }: DialogProps) {
+export function Dialog({ title, size, isUnsaved, isPersistent, onClose, children }: DialogProps) {
   const [scope] = useState(() => new InputScope());
   const [isAsking, setAsking] = useState(false);
   const dismiss = () => (scope.isUnsaved ? setAsking(true) : onClose());
   const watch = useCallback((element: HTMLElement | null) => scope.watch(element), [scope]);
   return (
-    <ModalOverlay isOpen onOpenChange={dismiss} className="overlay">
+    <ModalOverlay
+      isOpen
+      isKeyboardDismissDisabled={isPersistent}
+      onOpenChange={dismiss}
+      className="overlay"
+    >
       <Modal className="dialog" data-size={size}>
         <AriaDialog ref={watch}>
           <div className="row spread">

@@ -10,7 +10,9 @@ function contentOf(target: EventTarget | null): string | undefined {
     if (CHOICES.includes(target.type)) return undefined;
     return target.type === "checkbox" ? String(target.checked) : target.value;
   }
-  if (target instanceof HTMLTextAreaElement) return target.value;
+  if (target instanceof HTMLTextAreaElement || target instanceof HTMLSelectElement) {
+    return target.value;
+  }
   if (target instanceof HTMLElement && target.isContentEditable) return target.textContent;
   return undefined;
 }

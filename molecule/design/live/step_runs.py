@@ -167,7 +167,10 @@ async def send(task: TaskInput, connections: DraftConnections) -> dict[str, Any]
     used = [await connections.resolve(name) for name in item.step.connections] if item else []
     reserved = task.arguments["reserved"]
     is_same_record = reserved in ("", key.digest.hex() if key else "")
-    if not (item and is_same_record) or attempt.confirmation(item, used, task.files) != confirmation:
+    if (
+        not (item and is_same_record)
+        or attempt.confirmation(item, used, task.files) != confirmation
+    ):
         raise InvalidInput(
             "nothing was sent, because the request is no longer the one that was confirmed: run "
             "the step again to review it"

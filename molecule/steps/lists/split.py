@@ -53,7 +53,7 @@ _Part = tuple[Any, FieldTypes]
     Spec(
         title="Split",
         icon="scissors",
-        search_terms=("parse", "items", "csv", "lines", "convert xml to json"),
+        search_terms=("parse", "items", "csv", "lines", "convert xml to json", "line number"),
         summary="Split each document into the items of an array or the records of its content.",
         fields={
             "path": Field.expression(
@@ -61,6 +61,10 @@ _Part = tuple[Any, FieldTypes]
                 "item, and an empty value means no items.",
                 required=False,
             ),
+            "item_number": Field.text(
+                "With `path`, a field to add to each item for its position, starting at 1.",
+                required=False,
+            ).added_in("0.9.0"),
             "format": Field.choice(
                 "Format of the records in a string or bytes document. `lines` outputs "
                 "one string per line.",
@@ -159,10 +163,13 @@ class Split(CoreCapabilities, standard=True):
             raise InvalidConfig("split needs exactly one of path and format")
         if self._path is not None and (self._from or self._files):
             raise InvalidConfig("from and files require format instead of path")
+        self._item_number = config.optional_text("item_number")
+        if self._item_number and self._path is None:
+            raise InvalidConfig("item_number requires path instead of format")
         self.data_flow = DataFlow(
             Extent.AS_INPUT, Records.SPLITS, reads_document=self._path is None, is_list=True
         )
-        self.result_setting = "path" if self._path else ""
+        self.result_setting = "path" if self._path and not self._item_number else ""
 
     def process(self, document: Document, context: StepContext) -> list[Emit]:
         """Emit the parts in order."""
@@ -213,7 +220,8 @@ class Split(CoreCapabilities, standard=True):
         if value is None:
             return iter(())
         items = _typed_items(value, declared)
-        return items if self._schema is None else _conformed(items, self.record_schema, context)
+        parts = items if self._schema is None else _conformed(items, self.record_schema, context)
+        return _numbered(parts, self._item_number) if self._item_number else parts
 
     def _records(self, document: Document, context: StepContext) -> Iterator[_Part | FailedRecord]:
         for name, content, charset in select_contents(document, self._from, self._files):
@@ -265,6 +273,18 @@ def _typed_items(value: Any, declared: str) -> Iterator[_Part]:
     has_tags = may_hold_types(items)
     typed = (untagged(item, shared) if has_tags else (item, shared) for item in items)
     return ((item, own_types(item, own) if own else NO_TYPES) for item, own in typed)
+
+
+def _numbered(parts: Iterable[_Part | FailedRecord], name: str) -> Iterator[_Part | FailedRecord]:
+    for number, part in enumerate(parts, 1):
+        if isinstance(part, FailedRecord):
+            yield part
+            continue
+        item, types = part
+        if not isinstance(item, dict):
+            message = f"item_number: item {number} is not an object, so it cannot have a field"
+            raise data_error(message, field="item_number")
+        yield {**item, name: number}, {one: types[one] for one in types if one != name}
 
 
 def _conformed(

@@ -42,7 +42,11 @@ _FLAT_ROWS_MAX: Final = 100_000
     Spec(
         title="Map fields",
         icon="shuffle",
-        search_terms=("transform", "convert", "rename", "format", "nest", "flatten"),
+        search_terms=(
+            *("transform", "convert", "rename", "format", "nest", "flatten", "calculate"),
+            *("set field", "add field", "remove field", "edit fields", "default value", "formula"),
+            *("uppercase", "lowercase", "upper case", "lower case", "trim", "concatenate", "round"),
+        ),
         summary="Build a new value for each document from expressions.",
         fields={
             "to": Field.mapping(

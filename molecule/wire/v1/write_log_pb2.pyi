@@ -425,6 +425,8 @@ class ImportedKey(_message.Message):
     RESULT_FIELD_NUMBER: _builtins.int
     IS_UNCERTAIN_FIELD_NUMBER: _builtins.int
     EXPIRES_AT_MS_FIELD_NUMBER: _builtins.int
+    MUST_BE_FREE_FIELD_NUMBER: _builtins.int
+    IS_REFUSED_FIELD_NUMBER: _builtins.int
     name: _builtins.bytes
     execution: _builtins.str
     process: _builtins.str
@@ -432,6 +434,10 @@ class ImportedKey(_message.Message):
     result: _builtins.bytes
     is_uncertain: _builtins.bool
     expires_at_ms: _builtins.int
+    must_be_free: _builtins.bool
+    """A draft is about to send the record, unless the key is known."""
+    is_refused: _builtins.bool
+    """The draft's request has had no effect, which frees the key again."""
     def __init__(
         self,
         *,
@@ -442,10 +448,12 @@ class ImportedKey(_message.Message):
         result: _builtins.bytes = ...,
         is_uncertain: _builtins.bool = ...,
         expires_at_ms: _builtins.int = ...,
+        must_be_free: _builtins.bool = ...,
+        is_refused: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["execution", b"execution", "expires_at_ms", b"expires_at_ms", "is_uncertain", b"is_uncertain", "name", b"name", "process", b"process", "request", b"request", "result", b"result"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["execution", b"execution", "expires_at_ms", b"expires_at_ms", "is_refused", b"is_refused", "is_uncertain", b"is_uncertain", "must_be_free", b"must_be_free", "name", b"name", "process", b"process", "request", b"request", "result", b"result"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -11,7 +11,7 @@ import { ManualLink } from "@/ui/ManualLink";
 import type { Catalog, Component } from "../forms/components";
 import { Prose } from "../forms/Hint";
 import { useProfileWebhook } from "../forms/listener/useProfileWebhook";
-import { fieldsOf, findComponent, settingsIn } from "../forms/sections";
+import { fieldsOf, findComponent } from "../forms/sections";
 import { StepForm } from "../forms/StepForm";
 import { RepeatQuestion } from "../guarantees/RepeatQuestion";
 import { remove } from "./actions";
@@ -20,7 +20,9 @@ import styles from "./editor.module.css";
 import menuStyles from "./menus.module.css";
 import { PathNames } from "./PathNames";
 import { PlaceholderDetails } from "./PlaceholderDetails";
+import { adviceOf } from "./problems";
 import type { Problem } from "./problems";
+import { Remedies } from "./Remedies";
 import type { Snapshot } from "./store";
 import { hasPathSettings } from "./templates";
 import { WebhookSettings } from "./WebhookSettings";
@@ -120,6 +122,7 @@ export function Inspector(props: Props) {
       (edited, [key, next]) => setValue(edited, [...keyPath, key], next),
       text,
     );
+  const apply = (fields: Fields) => editing.store.edit((text) => withFields(text, fields), keyPath);
   return (
     <section className={styles.inspector} aria-label="Settings">
       <header>
@@ -205,21 +208,19 @@ export function Inspector(props: Props) {
               process={snapshot.process.name}
               step={step?.path}
               value={value}
-              onAnswer={(fields) => editing.store.edit((text) => withFields(text, fields), keyPath)}
+              onAnswer={apply}
             />
           )}
-          {notices.map(({ severity, message }, index) => (
-            <Notice key={index} tone={severity === "error" ? "danger" : "warning"}>
-              <Prose text={message} />{" "}
-              {settingsIn(message, settings).map((name) => (
-                <Button
-                  key={name}
-                  small
-                  onClick={() => seek({ name, selection: snapshot.selectionKey })}
-                >
-                  Go to <code>{name}</code>
-                </Button>
-              ))}
+          {notices.map((problem, index) => (
+            <Notice key={index} tone={problem.severity === "error" ? "danger" : "warning"}>
+              <Prose text={adviceOf(problem)} />
+              <span className={styles.remedies}>
+                <Remedies
+                  {...{ problem, settings, value }}
+                  onApply={isLocked || kind === "process" ? undefined : apply}
+                  onSeek={(name) => seek({ name, selection: snapshot.selectionKey })}
+                />
+              </span>
             </Notice>
           ))}
         </footer>

@@ -2,6 +2,7 @@ import { CircleAlert, TriangleAlert } from "lucide-react";
 import { ErrorNotice } from "@/ui";
 import { Prose } from "../forms/Hint";
 import styles from "./editor.module.css";
+import { adviceOf } from "./problems";
 import type { LintResult, Problem } from "./problems";
 
 export function ProblemList({
@@ -27,7 +28,7 @@ export function ProblemList({
           >
             <Icon size={14} role="img" aria-label={isError ? "Error" : "Warning"} />
             <span>
-              <Prose text={problem.message} />
+              <Prose text={adviceOf(problem)} />
             </span>
             <small>{problem.location}</small>
           </button>

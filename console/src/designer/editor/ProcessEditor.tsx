@@ -9,6 +9,8 @@ import { parseProcess, TRIGGER } from "@/process/model";
 import type { Step } from "@/process/model";
 import { columnProblems, withSourceColumns } from "../columns/columnProblems";
 import { useDatabase } from "../columns/useDatabase";
+import { InvalidEntriesContext } from "../forms/invalidEntries";
+import type { PlacedEntry } from "../forms/invalidEntries";
 import { useSamples } from "../samples/SampleProvider";
 import { shortcutOf } from "./actions";
 import type { PaletteRequest } from "./actions";
@@ -20,7 +22,7 @@ import { Inspector } from "./Inspector";
 import { missingFields } from "./missingFields";
 import { Palette } from "./Palette";
 import { ProblemList } from "./ProblemList";
-import { byCard, useLint } from "./problems";
+import { byCard, useLint, withEntries } from "./problems";
 import { EditorStore } from "./store";
 import { Toolbar } from "./Toolbar";
 import type { Panes } from "./Toolbar";
@@ -93,7 +95,7 @@ export function ProcessEditor(props: ProcessEditorProps) {
   const linted = useLint(snapshot.text, file, environment, files);
   const checked = useMemo(() => parseProcess(linted.text ?? ""), [linted.text]);
   const database = useDatabase(samples, checked, "cached");
-  const lint = useMemo(() => {
+  const found = useMemo(() => {
     if (!catalog || linted.text === undefined) return linted;
     const sampled = (hasData && stepInputs) || {};
     const inputs = withSourceColumns(checked, database, sampled);
@@ -104,6 +106,11 @@ export function ProcessEditor(props: ProcessEditorProps) {
     ].filter(({ keyPath }) => !reported.has(String(keyPath)));
     return { ...linted, problems: [...linted.problems, ...own] };
   }, [linted, checked, database, catalog, stepInputs, trigger, hasData]);
+  const [entries, setEntries] = useState<readonly PlacedEntry[]>([]);
+  const lint = useMemo(
+    () => withEntries(found, entries, snapshot.process),
+    [found, entries, snapshot.process],
+  );
   const cardProblems = useMemo(() => byCard(lint.problems), [lint]);
   const shared = { snapshot, isReadOnly, editing: { store, open: setRequest } };
 
@@ -199,12 +206,14 @@ export function ProcessEditor(props: ProcessEditorProps) {
         {props.bottomPanel && <div className={styles.bottom}>{props.bottomPanel}</div>}
       </div>
       {panes.settings && (
-        <Inspector
-          {...shared}
-          {...{ environment, catalog, stepActions }}
-          triggerActions={props.triggerActions}
-          problems={lint.problems}
-        />
+        <InvalidEntriesContext value={{ owner: snapshot.selected, all: entries, set: setEntries }}>
+          <Inspector
+            {...shared}
+            {...{ environment, catalog, stepActions }}
+            triggerActions={props.triggerActions}
+            problems={found.problems}
+          />
+        </InvalidEntriesContext>
       )}
       {request && vocabulary && (
         <Palette

@@ -7,15 +7,23 @@ import type { Schema } from "@/api/client";
 import { useCan } from "@/app/session";
 import type { CardProblem } from "@/diagram/ProcessDiagram";
 import type { KeyPath } from "@/process/document";
-import { parseProcess, pathAtOffset } from "@/process/model";
-import { keySettingOf } from "../guarantees/repeats";
+import { parseProcess, pathAtOffset, TRIGGER } from "@/process/model";
+import type { Process } from "@/process/model";
+import { inFormWords } from "../forms/advice";
+import type { PlacedEntry } from "../forms/invalidEntries";
+import { keySettingOf, wordsOf } from "../guarantees/repeats";
 import type { KeySetting } from "../guarantees/repeats";
 
 const PAUSE_MS = 400;
 
 export interface Problem {
   severity: "error" | "warning";
+  /** The problem and its remedy, with the names that settings have in the file. */
   message: string;
+  /** The remedy alone. */
+  fix?: string;
+  /** The type of the step or trigger. */
+  type?: string;
   location: string;
   /** The offsets in the linted text. A problem in another file has none. */
   range?: { from: number; to: number };
@@ -65,19 +73,45 @@ export function locate(findings: Schema<"FindingShape">[], file: string, text: s
     const from = Math.min(line.from + Math.max(0, finding.column - 1), line.to);
     const token = /^(?:"[^"]*"|'[^']*'|.[^,}]*)/.exec(text.slice(from, line.to))?.[0] ?? "";
     const path = pathAtOffset(process, from);
-    const id = process.byPath.get(path ?? "")?.id;
+    const step = process.byPath.get(path ?? "");
+    const type = path === TRIGGER ? String(process.trigger?.type) : step?.type;
     const keyPath = [...finding.path.matchAll(/\[(\d+)\]|[^.[]+/g)].map(([key, index]) =>
       index ? Number(index) : key,
     );
-    const location = `${id ? `${id}, line` : "Line"} ${line.number}`;
+    const location = nameOf(process, path);
     const range = { from, to: from + token.length };
-    return { severity, message, location, range, path, keyPath, asks: keySettingOf(finding) };
+    const [fix, asks] = [finding.fix, keySettingOf(finding)];
+    return { severity, message, fix, type, location, range, path, keyPath, asks };
   });
+}
+
+/** Return a problem in the words of the form in which it is solved. */
+export function adviceOf({ message, type, asks }: Problem): string {
+  return asks ? `${wordsOf(asks).risk} ${wordsOf(asks).question}` : inFormWords(message, type);
+}
+
+/** Add the invalid entries of the steps that still exist. */
+export function withEntries(
+  lint: LintResult,
+  entries: readonly PlacedEntry[],
+  process: Process,
+): LintResult {
+  const own = entries.flatMap(({ owner: path, message }): Problem[] => {
+    const location = nameOf(process, path);
+    const exists = !path || path === TRIGGER || process.byPath.has(path);
+    return exists ? [{ severity: "error", message, location, path, keyPath: [] }] : [];
+  });
+  return own.length ? { ...lint, problems: [...own, ...lint.problems] } : lint;
+}
+
+function nameOf(process: Process, path = ""): string {
+  return process.byPath.get(path)?.id ?? (path === TRIGGER ? "Trigger" : "Process");
 }
 
 export function byCard(problems: readonly Problem[]): Map<string, CardProblem> {
   const cards = new Map<string, CardProblem>();
-  for (const { path, severity, message } of problems) {
+  for (const problem of problems) {
+    const [{ path, severity }, message] = [problem, adviceOf(problem)];
     if (!path) continue;
     const earlier = cards.get(path);
     cards.set(path, {

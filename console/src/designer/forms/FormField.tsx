@@ -6,10 +6,11 @@ import { valueAt } from "@/process/document";
 import { Button, IconButton } from "@/ui";
 import { isRecord } from "../samples/shape";
 import { SchemaPicker } from "../schemas/SchemaPicker";
+import { inFormWords } from "./advice";
 import type { FieldSchema } from "./components";
 import { FormContext } from "./context";
 import type { ControlProps } from "./context";
-import { changeKey, fits, labelOf, modesOf, TEMPLATE } from "./editors";
+import { changeKey, fits, labelOf, modeFor, modesOf, TEMPLATE } from "./editors";
 import type { Editor, KeyPath, OnChange } from "./editors";
 import styles from "./forms.module.css";
 import { Hint, Prose } from "./Hint";
@@ -107,7 +108,7 @@ export function FormField({ hideLabel, ...props }: ControlProps & { hideLabel?: 
   const mode =
     modes.find(
       (each) => each.label === chosen?.label && (chosen.over === stamp || fits(each.editor, value)),
-    ) ?? modes.find((each) => fits(each.editor, value))!;
+    ) ?? modeFor(modes, value);
   const problems = useProblems(path, mode.editor, value);
   const hint = schema.description;
   // Emptied text is removed only when the focus leaves, so that retyping keeps its place in the file.
@@ -159,7 +160,7 @@ export function FormField({ hideLabel, ...props }: ControlProps & { hideLabel?: 
       />
       {problems.map((message) => (
         <small key={message} data-tone="danger">
-          <Prose text={message} />
+          <Prose text={inFormWords(message)} />
         </small>
       ))}
       {hint && <Hint id={hintId} text={hint} />}

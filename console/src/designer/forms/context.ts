@@ -46,6 +46,9 @@ export const ImportApiContext = createContext<(() => void) | undefined>(undefine
 /** Opens the dialog that deploys the draft. It is absent while the draft cannot be deployed. */
 export const DeployContext = createContext<(() => void) | undefined>(undefined);
 
+/** The step that a dialog has last asked the editor to select. */
+export const SoughtStepContext = createContext<{ path?: string } | undefined>(undefined);
+
 export interface ControlProps {
   /** The accessible name. */
   label: string;

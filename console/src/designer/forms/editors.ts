@@ -140,7 +140,8 @@ export function fits(editor: Editor, value: unknown): boolean {
     return isRecord(value) ? /^(into|property)$/.test(String(Object.keys(value))) : isScalar;
   if (["map", "object", "types"].includes(editor.is)) return isRecord(value);
   if (editor.is === "list") return Array.isArray(value) || (editor.acceptsOne && isScalar);
-  if (editor.is === "boolean" || editor.is === "number") return typeof value === editor.is;
+  if (editor.is === "boolean") return typeof value === "boolean";
+  if (editor.is === "number") return typeof value === "number" || typeof value === "string";
   return editor.is === "choice" ? typeof value === "string" && !value.includes("${") : isScalar;
 }
 
@@ -149,6 +150,13 @@ export function modesOf(schema: FieldSchema, value: unknown): Mode[] {
   const editors = editorsOf(schema);
   if (!editors.some((editor) => fits(editor, value))) editors.push(YAML);
   return editors.map((editor) => ({ editor, label: LABELS[editor.is] ?? labelOf(editor.is) }));
+}
+
+/** Return the first mode that fits. Text is shown as an invalid number only if nothing else takes it. */
+export function modeFor(modes: readonly Mode[], value: unknown): Mode {
+  const fitting = modes.filter(({ editor }) => fits(editor, value));
+  const other = fitting.find(({ editor }) => editor.is !== "number" && editor.is !== "yaml");
+  return (typeof value === "string" && fitting[0]!.editor.is === "number" && other) || fitting[0]!;
 }
 
 /** Return whether a field only holds nested steps, which are edited on the canvas. */

@@ -157,6 +157,7 @@ const LABELS: Record<string, string> = {
   "set.set": "Properties",
   "site.from": "Accepted senders",
   "sort.by": "Sort by",
+  "split.item_number": "Field for the item’s number",
   "split.max": "Maximum parts",
   "split.size": "Lines per part",
   "sql.lookup.each": "List to look up",
@@ -200,6 +201,10 @@ export function fieldLabel({ type, kind }: { type: string; kind: string }, name:
     find(LABELS, name) ??
     labelOf(name.replace(/^(.+)_max$/, "maximum_$1"))
   );
+}
+
+export function hasOwnLabel({ type }: { type: string }, name: string): boolean {
+  return !!(find(LABELS, `${type}.${name}`) ?? find(LABELS, name));
 }
 
 /** Return the name that files, warnings and the manual use, unless the label already spells it. */

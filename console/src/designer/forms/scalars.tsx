@@ -1,6 +1,6 @@
 /** Controls for single values. */
 
-import { useContext, useState } from "react";
+import { useContext } from "react";
 import { stringify } from "yaml";
 import { parseYaml } from "@/process/document";
 import { CodeInput } from "../expressions/CodeInput";
@@ -14,9 +14,11 @@ import { choiceLabel, withValue } from "./choiceLabels";
 import type { ControlProps } from "./context";
 import { fromText } from "./editors";
 import styles from "./forms.module.css";
+import { useInvalidEntry } from "./invalidEntries";
 import { nameBeside } from "./labels";
 import { useDraft } from "./useDraft";
 
+const WHOLE = /^-?\d{1,15}$/;
 const DURATION = /^\d{1,9}(ms|s|m|h|d)$/;
 
 export function ariaOf({ label, describedBy, isRequired, isInvalid }: ControlProps) {
@@ -73,12 +75,12 @@ export function TextControl(props: ControlProps) {
 }
 
 function checkNumber(text: string, { minimum, maximum }: ControlProps["schema"]): string {
-  if (!/^-?\d{1,15}$/.test(text)) return "Enter a whole number.";
+  if (!WHOLE.test(text)) return "Enter a whole number, without separators.";
   if (minimum != null && Number(text) < minimum) return `Enter ${minimum} or more.`;
   return maximum != null && Number(text) > maximum ? `Enter ${maximum} or less.` : "";
 }
 
-/** Edit a number or a duration. Text that is neither yet is kept here and not written. */
+/** Edit a number or a duration. Other text is written too, so that it stays and is a problem. */
 export function AmountControl(props: ControlProps & { isDuration: boolean }) {
   const { schema, value, onChange, isDuration } = props;
   const [text, edit] = useDraft(asText(value));
@@ -88,8 +90,8 @@ export function AmountControl(props: ControlProps & { isDuration: boolean }) {
     return DURATION.test(typed) ? "" : "Enter a whole number with a unit: ms, s, m, h or d.";
   };
   const setText = (typed: string) => {
-    if (check(typed.trim())) return edit(typed, asText(value));
-    const next = !typed.trim() ? undefined : isDuration ? typed.trim() : Number(typed);
+    const entry = typed.trim();
+    const next = !isDuration && WHOLE.test(entry) ? Number(entry) : entry || undefined;
     edit(typed, asText(next));
     onChange([], next);
   };
@@ -104,7 +106,7 @@ export function AmountControl(props: ControlProps & { isDuration: boolean }) {
         placeholder={asText(schema.default) || (isDuration ? "Such as 30s, 5m or 2h" : "")}
         onChange={(event) => setText(event.target.value)}
       />
-      {error && <small data-tone="danger">{error}</small>}
+      {error && !props.isInvalid && <small data-tone="danger">{error}</small>}
     </>
   );
 }
@@ -239,25 +241,25 @@ function toYaml(value: unknown): string {
   return value === undefined ? "" : stringify(value, { lineWidth: 0 }).replace(/\n$/, "");
 }
 
-/** Edit any value as YAML. Invalid YAML is kept here and not written. */
+/** Edit any value as YAML. Invalid YAML is not written, but stays and is a problem. */
 export function YamlControl(props: ControlProps) {
   const stored = toYaml(props.value);
   const [text, edit] = useDraft(stored);
-  const [invalid, setInvalid] = useState({ text: "", message: "" });
+  const [invalid, setInvalid] = useInvalidEntry(props.path);
   const setText = (typed: string) => {
     const { data, error } = parseYaml(typed);
     const next = typed.trim() ? data : undefined;
     edit(typed, error ? stored : toYaml(next));
-    if (error)
-      setInvalid({ text: typed, message: `Not saved. Line ${error.line}: ${error.message}` });
-    else if (toYaml(next) !== stored) props.onChange([], next);
+    const message = `${props.label} is not saved. Line ${error?.line}: ${error?.message}`;
+    setInvalid(error && { text: typed, message });
+    if (!error && toYaml(next) !== stored) props.onChange([], next);
   };
-  const error = invalid.text === text && invalid.message;
+  const error = invalid?.message;
   return (
     <>
       <CodeInput
         attributes={ariaOf({ ...props, isInvalid: props.isInvalid || !!error })}
-        value={text}
+        value={invalid?.text ?? text}
         onChange={setText}
         placeholder={toYaml(props.schema.default ?? undefined) || "YAML or JSON"}
       />

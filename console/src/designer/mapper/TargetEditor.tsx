@@ -16,6 +16,7 @@ import { isMapped, SINGLE, sumOf } from "./mapping";
 import type { Target } from "./mapping";
 import { MenuButton } from "./MenuButton";
 import { operand, withNull, withoutNull } from "./recipes/patterns";
+import { dateTypeOf } from "./recipes/recipe";
 import { RecipeEditor } from "./recipes/RecipeEditor";
 import { columnMisfit } from "./results";
 
@@ -110,7 +111,7 @@ export function TargetEditor(props: Props) {
       ? `${operand(value)}.(${wrap("$", field.name)})`
       : wrap(value, field.name);
     const expression = value === field.expression ? wrapped : withNull(wrapped);
-    return [name, () => update({ expression, isList })] as const;
+    return [name, () => setExpression(expression, undefined, isList)] as const;
   });
   const source = expressionAt(root, path);
   const guard = field.enforced === SINGLE ? SINGLE : undefined;
@@ -118,6 +119,13 @@ export function TargetEditor(props: Props) {
   // An expression from the YAML is not converted until the user chooses a type.
   const type = (!guard && field.enforced) || (declared && isMapped(field) ? "any" : field.type);
   const enforced = field.enforced ?? (isMapped(field) ? undefined : declared);
+  /** Let the type follow the Date form, unless the user or the target has chosen another. */
+  function setExpression(expression: string, group?: string, isList = field.isList) {
+    const [before, after] = [dateTypeOf(field.expression), dateTypeOf(expression)];
+    const isOpen = [undefined, SINGLE, "string", before].includes(enforced);
+    const follows = before !== after && isOpen && !field.columnType && !root.schema;
+    update({ expression, isList, enforced: follows ? (after ?? guard) : enforced }, group);
+  }
   const setType = (name: string) =>
     update({ type: TYPES[name] ?? "any", enforced: /any|object/.test(name) ? guard : name });
   const hasKey = root.nest && (path.length ? field.isList : props.addsCombine);
@@ -173,7 +181,7 @@ export function TargetEditor(props: Props) {
           <ExpressionInput
             attributes={{ "aria-label": label }}
             value={field.expression}
-            onChange={(expression) => update({ expression, enforced }, pathKey(path))}
+            onChange={(expression) => setExpression(expression, pathKey(path))}
             fields={sources}
             context={context}
             placeholder={
@@ -201,7 +209,7 @@ export function TargetEditor(props: Props) {
           field={field}
           scope={{ fields: sources, context }}
           documents={props.documents}
-          onChange={(expression) => update({ expression, enforced }, `forms ${pathKey(path)}`)}
+          onChange={(expression) => setExpression(expression, `forms ${pathKey(path)}`)}
         />
       )}
       <div className="row">

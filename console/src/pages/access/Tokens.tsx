@@ -124,7 +124,7 @@ function Secret({ name, token, onClose }: NewToken & { onClose: () => void }) {
       () => toast("The browser refused to copy. Select the token and copy it.", "danger"),
     );
   return (
-    <Dialog title={`Your new token ${name}`} onClose={onClose}>
+    <Dialog title={`Your new token ${name}`} isPersistent onClose={onClose}>
       <Notice tone="warning">Copy the token now. It is never shown again.</Notice>
       <pre className="code">{token}</pre>
       <div className="row end">

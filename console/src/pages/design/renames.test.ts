@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { parseProcess } from "@/process/model";
-import { followRenamedStep, hasTakenName } from "./renames";
+import { withStepRenamedInTests, followRenamedStep, hasTakenName } from "./renames";
 import type { SampleData } from "./sampleData";
 
 const withSteps = (ids: string[], type = "http.request") =>
@@ -41,4 +41,24 @@ test("a name is taken only if the draft does not stem from that process", () => 
   expect(hasTakenName({ ...draft, base_version: "v1" }, "v1")).toBe(false);
   expect(hasTakenName({ ...draft, base_version: "v0", base_files: files }, "v1")).toBe(false);
   expect(hasTakenName({ ...draft, sample_data: { requestedVersion: "v1" } }, "v1")).toBe(false);
+});
+
+test("saved tests follow a renamed step, and keep their data and comments", () => {
+  const process = (id: string) =>
+    parseProcess(`process: p\nsteps: [{id: ${id}, type: map}, {id: other, type: map}]`);
+  const tests = (id: string) => ({
+    "tests/p.yaml": `process: p
+cases:
+  - name: send # a comment
+    input: [{send: send}]
+    answers: {${id}: {status: 200}, other: []}
+    crash: {after: ${id}}
+    expect:
+      effects: [${id}, {step: ${id}, sent: {step: send}}]
+      dead_letters: [other, ${id}]
+`,
+  });
+  expect(withStepRenamedInTests(process("send"), process("pay"), tests("send"))).toEqual(
+    tests("pay"),
+  );
 });

@@ -41,9 +41,9 @@ def payment(shop, number, path="pay"):
 async def verdict_for_execution(api, number):
     """Return what the cluster tells a deployed process that is about to pay a record."""
     await api.node.deploy("deployed")
-    token = await api.node.start("run", process="deployed")
-    environment = api.node.state.executions["run"].environment
-    assert environment == "dev"
+    activation = c.ActivateVersion(environment="dev", process="deployed", version="v1")
+    await api.node.commit_command(activate_version=activation)
+    token = await api.node.start("run", process="deployed", environment="dev")
     key = c.RecordKey(digest=record_keys.declared_digest("payment", [str(number)]), keep_ms=1_000)
     intent = c.Intent(effect_key="run/it/0", effect="once", record=key)
     outcome = await api.node.commit_command(
@@ -103,7 +103,11 @@ async def sqlite(folder):
 async def postgresql(_folder):
     async with postgresql_server.running() as server:
         await server.run("CREATE TABLE heads (id serial PRIMARY KEY, n integer)", LINES)
-        yield local("sql", server.settings(password="key")), server.run
+
+        async def query(statement):
+            return (await server.run(statement))[0]
+
+        yield local("sql", server.settings(password="key")), query
 
 
 @pytest.mark.usefixtures("services")

@@ -217,3 +217,13 @@ steps: [{id: count, type: variable.set, set: {n: $variables.n + 1}}]
         "expressions": [{"source": "$variables.n"}],
     }
     assert (await api("POST expressions/evaluate", body))["results"][0]["value"] == 2
+
+
+async def test_split_numbers_the_items_of_each_document(api):
+    steps = "[{id: a, type: split, path: lines, item_number: n}, {id: b, type: map, to: {n: n}}]"
+    files = {"processes/p.yaml": f"molecule: 2\nprocess: p\nsteps: {steps}\n"}
+    orders = [{"lines": [{"sku": "A"}, {"sku": "B"}]}, {"lines": [{"sku": "C"}]}]
+
+    outcome = await api("POST draft-runs", {"files": files, "documents": orders})
+
+    assert outcome["result"] == [{"n": 1}, {"n": 2}, {"n": 1}]

@@ -21,6 +21,7 @@ import {
   OPERATOR_NAMES,
   operatorOf,
   readCondition,
+  UNFINISHED,
   whatIsMissing,
   writeCondition,
 } from "./conditions";
@@ -128,7 +129,7 @@ function RuleRow({ label, rule, fields, onChange, onRemove }: RuleProps) {
           )
         )}
       </div>
-      {missing && <small data-tone="warning">This rule is ignored until it has {missing}.</small>}
+      {missing && <small data-tone="danger">This rule needs {missing}.</small>}
     </div>
   );
 }
@@ -166,7 +167,7 @@ export function ConditionBuilder(props: ConditionBuilderProps) {
   const { shape, documents } = props.sample ?? input;
   const fields = useMemo(() => sampleFields(shape, documents), [shape, documents]);
   const [source, editSource] = useDraft(props.value);
-  // Incomplete rules are not in the expression, so they are kept here.
+  // Blank rules are not in the expression, so they are kept here.
   const [edited, setEdited] = useState<Condition>();
   const [prefersCode, setPrefersCode] = useState(false);
   const condition = edited && writeCondition(edited) === source ? edited : readCondition(source);
@@ -218,7 +219,10 @@ export function ConditionBuilder(props: ConditionBuilderProps) {
     setEdited(next);
     setSource(writeCondition(next));
   };
-  const isCountable = documents.length > 0 && !rules.some(({ field }) => field.startsWith("$"));
+  const isCountable =
+    documents.length > 0 &&
+    !source.includes(UNFINISHED) &&
+    !rules.some(({ field }) => field.startsWith("$"));
   return (
     <div
       className={styles.condition}

@@ -46,12 +46,14 @@ test.each([
   expect(readCondition(source)).toBeUndefined();
 });
 
-test("an incomplete rule is not written", () => {
+test.each(["9,5", "1 or true", ""])("the value %j is kept as an unfinished rule", (value) => {
   const rules: Rule[] = [
     { field: "a", operator: "is", value: "x" },
-    { field: "b", operator: "equals", value: "1 or true" },
+    { field: "b", operator: "equals", value },
   ];
-  expect(writeCondition({ joiner: "and", rules })).toBe('a = "x"');
+  const source = writeCondition({ joiner: "and", rules });
+  expect(source).toBe(`a = "x" and $unfinished_rule("b", "equals", "${value}")`);
+  expect(readCondition(source)).toEqual({ joiner: "and", rules });
 });
 
 test("typed names become paths", () => {

@@ -31,6 +31,8 @@ interface Operator {
   alias?: Write;
 }
 
+/** Holds an incomplete rule. No such function exists, so the process cannot run or be deployed. */
+export const UNFINISHED = "$unfinished_rule";
 const NUMBER = /^-?(0|[1-9]\d{0,14})(\.\d{1,15})?$/;
 const DATE = /^\d{4}-\d\d-\d\d$/;
 const TRUE_WORDS = ["true", "yes", "y", "t", "1"];
@@ -139,13 +141,15 @@ function topJoiners(tokens: readonly Token[]): number[] {
   return topLevel(tokens).filter((at) => /^(and|or)$/.test(tokens[at]!.text));
 }
 
-function writeRule({ field, operator, value }: Rule): string {
-  return operatorOf(operator).write(field, value);
+function writeRule(rule: Rule): string {
+  const { field, operator, value } = rule;
+  if (!whatIsMissing(rule)) return operatorOf(operator).write(field, value);
+  return `${UNFINISHED}(${[field, operator, value].map(quote).join(", ")})`;
 }
 
-/** Return the JSONata of the complete rules. */
+/** Return the JSONata of all rules that the user has started. */
 export function writeCondition({ joiner, rules }: Condition): string {
-  const parts = rules.filter((rule) => !whatIsMissing(rule)).map(writeRule);
+  const parts = rules.filter(({ field, value }) => field || value).map(writeRule);
   const needsBrackets = (each: string) => parts.length > 1 && topJoiners(tokenize(each)).length;
   return parts.map((each) => (needsBrackets(each) ? `(${each})` : each)).join(` ${joiner} `);
 }
@@ -173,11 +177,17 @@ function firstPath(tokens: readonly Token[]): string {
 function readRule(tokens: readonly Token[]): Rule | undefined {
   const field = firstPath(tokens);
   const strings = tokens.flatMap((token) => stringValue(token) ?? []);
+  const source = spelling(tokens);
+  if (tokens[0]?.text === UNFINISHED) {
+    const [field = "", name, value = ""] = strings;
+    const operator = OPERATOR_NAMES.find((each) => each === name);
+    const rule = operator && { field, operator, value };
+    return rule && spelling(tokenize(writeRule(rule))) === source ? rule : undefined;
+  }
   const at = tokens.findLastIndex(({ kind }) => kind === "number");
   const digits = at < 0 ? "" : (tokens[at - 1]?.text === "-" ? "-" : "") + tokens[at]!.text;
   const last = strings.at(-1) ?? "";
   const values = { text: last, date: last, texts: strings.join(", "), number: digits };
-  const source = spelling(tokens);
   return OPERATOR_NAMES.map((operator) => {
     const { takes } = operatorOf(operator);
     return { field, operator, value: takes ? values[takes] : "" };

@@ -57,6 +57,14 @@ export const OUTPUT_FORMATS = [
   "milliseconds",
 ];
 
+/** The type that each ISO 8601 output format has, and so gives a new column. */
+export const DATE_TYPES: Record<string, string | undefined> = {
+  [ISO_DATE]: "date",
+  [`${ISO_DATE} [H01]:[m01]:[s01]`]: "timestamp",
+  [`${ISO_DATE}T[H01]:[m01]:[s01][Z01:01]`]: "timestamptz",
+  iso: "timestamptz",
+};
+
 const DAY = "(0?[1-9]|[12]\\d|3[01])";
 const MONTH_NAME = "(jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]*";
 /** An example of each component of a picture, and the text that it accepts. */

@@ -7,7 +7,7 @@
 
 import { tokenize, topLevel } from "../../expressions/tokens";
 import type { Shape } from "../../samples/shape";
-import { proposeDate, readDate, writeDate } from "./dates";
+import { DATE_TYPES, proposeDate, readDate, writeDate } from "./dates";
 import type { DateConversion } from "./dates";
 import { readNumber, writeNumber } from "./numbers";
 import type { NumberConversion } from "./numbers";
@@ -123,6 +123,13 @@ export function readRecipe(expression: string): Recipe {
     { ...rest, rules: [{ when, then }, ...rest.rules] },
   ];
   return candidates.find(fits) ?? plain;
+}
+
+/** Return `date` or another type, if the Date form makes an expression give only such values. */
+export function dateTypeOf(expression: string): string | undefined {
+  const { rules, conversion, fallback } = readRecipe(expression);
+  const hasOtherResults = rules.length > 0 || !["", "null"].includes(fallback ?? "");
+  return conversion?.kind === "date" && !hasOtherResults ? DATE_TYPES[conversion.to] : undefined;
 }
 
 /** Return a field's sample values as text, and whether any of them is empty. */

@@ -33,12 +33,16 @@ interface Props {
   onMerged: () => void;
   /** Return to the draft, with this sample data. */
   onUseData: (data: SampleData) => void;
+  /** Return to the draft, with this step or the trigger selected. */
+  onShowStep: (path: string | undefined) => void;
   onClose: () => void;
 }
 
 interface RawFinding {
   file: string;
   line: number;
+  column: number;
+  code?: string;
   where: string;
   what: string;
   hint: string;
@@ -46,8 +50,8 @@ interface RawFinding {
 
 function findingsOf(error: Error | null): Finding[] {
   const problem = error instanceof ApiError ? (error.problem as { findings?: RawFinding[] }) : {};
-  return (problem.findings ?? []).map(({ file, line, where, what, hint }) => ({
-    ...{ file, line },
+  return (problem.findings ?? []).map(({ where, what, hint, ...position }) => ({
+    ...position,
     ...{ path: where, message: what, fix: hint },
   }));
 }
@@ -130,7 +134,11 @@ function ReviewDialog(props: Props & { onReadyToStart: () => void }) {
     );
     return (
       <Dialog title={title} size="wide" onClose={onClose}>
-        <Findings title="Fix these errors before you deploy" {...{ findings, action }} />
+        <Findings
+          title="Fix these errors before you deploy"
+          {...{ findings, action }}
+          editor={{ files, onSelect: props.onShowStep }}
+        />
         {!findings.length && <Loaded query={planning}>{() => null}</Loaded>}
         {merge.show(reportOf(planning.error))}
         <div className="row end">

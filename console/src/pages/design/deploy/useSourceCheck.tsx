@@ -14,6 +14,7 @@ import { findFile } from "../files";
 import { FailedResponse } from "../run/LiveStep";
 import { Misfits } from "../run/RefusedRows";
 import type { SampleData } from "../sampleData";
+import { NewTables } from "./NewTables";
 import { checkSource } from "./realSource";
 
 /** Check a draft against the columns of its tables, and a template against its real source. */
@@ -23,7 +24,8 @@ export function useSourceCheck(
   onUseData: (data: SampleData) => void,
 ) {
   const { files, process } = workspace;
-  const text = files[findFile(files, "processes", process) ?? ""] ?? "";
+  const path = findFile(files, "processes", process) ?? "";
+  const text = files[path] ?? "";
   const model = useMemo(() => parseProcess(text), [text]);
   const database = useDatabase(workspace, model, "fetch");
   const source = useTemplateCheck(workspace, isFirst, onUseData);
@@ -40,6 +42,13 @@ export function useSourceCheck(
         problems={source.setAside ?? []}
       />
       <Misfits title="The draft does not fit the database" problems={problems} />
+      {!database.isLoading && !source.isBlocked && (
+        <NewTables
+          {...{ workspace, database }}
+          source={{ model, path }}
+          data={source.data ?? workspace.sample_data}
+        />
+      )}
     </>
   );
   return { isBlocked: source.isBlocked, notice };
@@ -81,7 +90,7 @@ function useTemplateCheck(
         reject a value.
       </Notice>
     );
-    return { isBlocked: false, notice, effects: check.effects, setAside };
+    return { isBlocked: false, notice, effects: check.effects, setAside, data };
   }
   const action = data && (
     <Button small onClick={() => onUseData(data)}>

@@ -1,14 +1,15 @@
-import { useEffect, useEffectEvent, useMemo, useRef, useState } from "react";
+import { useContext, useEffect, useEffectEvent, useMemo, useRef, useState } from "react";
 import { useCan } from "@/app/session";
 import { ProcessEditor } from "@/designer/editor/ProcessEditor";
 import { useImported } from "@/designer/forms/components";
+import { SoughtStepContext } from "@/designer/forms/context";
 import { expectedShapes } from "@/designer/samples/expectedShapes";
 import { SampleProvider } from "@/designer/samples/SampleProvider";
 import type { Sample } from "@/designer/samples/SampleProvider";
 import { parseProcess } from "@/process/model";
 import { toast } from "@/ui";
 import { NAME } from "../files";
-import { followRenamedStep } from "../renames";
+import { followRenamedStep, withStepRenamedInTests } from "../renames";
 import { annotate, stepInputs } from "../run/outcome";
 import { RunPanel } from "../run/RunPanel";
 import { StepActions } from "../run/StepActions";
@@ -30,6 +31,12 @@ export function DraftEditor({ workspace, path }: { workspace: Workspace; path: s
   const [selected, setSelected] = useState(
     () => new URLSearchParams(location.search).get("step") ?? undefined,
   );
+  const sought = useContext(SoughtStepContext);
+  const [shown, setShown] = useState(sought);
+  if (sought !== shown) {
+    setShown(sought);
+    setSelected(sought?.path);
+  }
   const [sample, setSample] = useState(workspace.sample_data.sample);
   const runner = useRunner(workspace, { model, path }, sample, selected);
   const inputs = useMemo(
@@ -52,8 +59,12 @@ export function DraftEditor({ workspace, path }: { workspace: Workspace; path: s
   const lastValid = useRef(model);
   const followRename = useEffectEvent(() => {
     if (model.error) return;
-    const change = followRenamedStep(lastValid.current, model, runner.data);
+    const before = lastValid.current;
+    const change = followRenamedStep(before, model, runner.data);
     lastValid.current = model;
+    if (!isReadOnly && withStepRenamedInTests(before, model, files) !== files) {
+      edit((content) => ({ files: withStepRenamedInTests(before, model, content.files) }));
+    }
     if (Object.keys(change).length) runner.remember(change);
   });
   useEffect(() => followRename(), [model]);

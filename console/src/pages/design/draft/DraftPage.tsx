@@ -5,6 +5,7 @@ import { ApiError } from "@/api/client";
 import { useAll } from "@/api/paging";
 import { READ_ONCE, useRead } from "@/api/queries";
 import { DeployContext, EditConnectionsContext, ImportApiContext } from "@/designer/forms/context";
+import { SoughtStepContext } from "@/designer/forms/context";
 import type { NewConnectionRequest } from "@/designer/forms/context";
 import { processHref } from "@/pages/executions/links";
 import { Badge, Button, EmptyState, LinkButton, Loaded, Notice, Page } from "@/ui";
@@ -51,6 +52,7 @@ function OpenDraft({ draft }: { draft: Draft }) {
   const [resets, setResets] = useState(0);
   const [dialog, setDialog] = useState<"connections" | "import" | "deploy">();
   const [request, setRequest] = useState<NewConnectionRequest>();
+  const [sought, seek] = useState<{ path?: string }>();
   const edit = useTrackedEdit(autosave, state.content, draft.environment);
   const workspace = { ...state.content, environment: draft.environment, edit };
   const { environment, process, files } = workspace;
@@ -136,7 +138,9 @@ function OpenDraft({ draft }: { draft: Draft }) {
       <EditConnectionsContext value={editConnections}>
         <DeployContext value={whyNotDeployable ? undefined : deploy}>
           <ImportApiContext value={importApi}>
-            <DraftProcesses key={resets} workspace={workspace} />
+            <SoughtStepContext value={sought}>
+              <DraftProcesses key={resets} workspace={workspace} />
+            </SoughtStepContext>
           </ImportApiContext>
         </DeployContext>
       </EditConnectionsContext>
@@ -148,6 +152,10 @@ function OpenDraft({ draft }: { draft: Draft }) {
         <DeployDraftDialog
           {...{ workspace, isFromFiles }}
           onOpenConnections={openConnections}
+          onShowStep={(path) => {
+            seek({ path });
+            close();
+          }}
           onMerged={() => setResets(resets + 1)}
           onUseData={(data) => {
             autosave.edit(({ sample_data }) => ({ sample_data: { ...sample_data, ...data } }));

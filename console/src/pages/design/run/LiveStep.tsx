@@ -1,21 +1,15 @@
-/** Show what happened when a step ran for real, and ask before its write is sent. */
+/** Run a step for real, and show what happened. */
 
-import { Send, Zap } from "lucide-react";
-import type { Schema } from "@/api/client";
-import { useAll } from "@/api/paging";
-import { useAction } from "@/api/queries";
+import { Zap } from "lucide-react";
 import { Prose } from "@/designer/forms/Hint";
-import { useDesignSite } from "@/designer/site/designSite";
 import { withheldHint, withholds } from "@/designer/site/withheld";
 import { WithheldValues } from "@/designer/site/WithheldValues";
 import { CredentialDialog } from "@/pages/credentials/CredentialDialog";
-import { ensureEnvironment } from "@/pages/environments/NewEnvironment";
 import { isFields } from "@/process/document";
-import { Button, Dialog, ErrorNotice, Facts, JsonView, LinkButton, Notice } from "@/ui";
+import { Button, ErrorNotice, JsonView, Notice } from "@/ui";
 import type { ButtonProps } from "@/ui/Button";
 import { DialogButton } from "@/ui/DialogButton";
-import { download } from "@/ui/download";
-import { capitalize, formatBytes, formatList, plural } from "@/ui/format";
+import { capitalize, formatList, plural } from "@/ui/format";
 import { Findings } from "../Findings";
 import type { LiveRun } from "./requests";
 import styles from "./run.module.css";
@@ -52,6 +46,18 @@ function Failure({ runner, run: { step, result } }: Props & { run: LiveRun }) {
       <Notice tone="warning" title={`The request of ${step} may have taken effect`}>
         <p>{capitalize(error.message)}</p>
         <p>It was not repeated. Check the target before you send it again.</p>
+      </Notice>
+    );
+  }
+  if (state === "ALREADY_SENT") {
+    const proceed = (
+      <Button small onClick={() => runner.assume(runner.live.variables?.until)}>
+        Continue without sending
+      </Button>
+    );
+    return (
+      <Notice title={`${step} sends each record only once`} action={proceed}>
+        {capitalize(error.message)}.
       </Notice>
     );
   }
@@ -126,6 +132,9 @@ export function LiveOutcome({ runner }: Props) {
   const where = destinations.length ? ` to ${formatList(destinations)}` : "";
   const isWithheld = withholds(run.result, "payloads");
   const isPinned = Object.hasOwn(answers, run.step);
+  const requests = `${variables.confirmed ? "Sent" : "Made"} ${plural(calls, "real request")}${where}.`;
+  const ending = variables.rollsBack ? "rolled it back, so no row was changed" : "committed it";
+  const isTransaction = variables.confirmed?.result.request?.is_transaction;
   return (
     <>
       <Findings title="Fix these errors to run the step" findings={findings} />
@@ -133,8 +142,8 @@ export function LiveOutcome({ runner }: Props) {
       <FailedResponse response={run.result.response} />
       {state === "DONE" && (
         <Notice tone="success">
-          {variables.confirmed ? "Sent" : "Made"} {plural(calls, "real request")}
-          {where}. {isPinned && "The result is pinned for draft runs."} {notes.join(" ")}
+          {isTransaction ? `Ran the whole transaction and ${ending}.` : requests}{" "}
+          {isPinned && "The result is pinned for draft runs."} {notes.join(" ")}
         </Notice>
       )}
       {isWithheld && state === "NEEDS_CONFIRMATION" && (
@@ -146,131 +155,5 @@ export function LiveOutcome({ runner }: Props) {
         <WithheldValues environment={runner.need.environment} structure={run.result.structure} />
       )}
     </>
-  );
-}
-
-function Content({ request }: { request: Schema<"WritePreview"> }) {
-  const { content, is_binary: isBinary, size_bytes: size, settings } = request;
-  if (!size) return null;
-  const save = () =>
-    download(
-      String(settings.path ?? "content").replace(/.*\//, ""),
-      Uint8Array.from(atob(content), (character) => character.charCodeAt(0)),
-    );
-  return (
-    <div className={styles.part}>
-      <h3>
-        Content <small>{formatBytes(size)}</small>
-      </h3>
-      {isBinary ? (
-        <span className="row">
-          <span className="muted">The content is not text.</span>
-          <Button small onClick={save}>
-            Download it
-          </Button>
-        </span>
-      ) : (
-        <pre className={`code ${styles.request}`} role="group" aria-label="Content" tabIndex={0}>
-          {content}
-        </pre>
-      )}
-    </div>
-  );
-}
-
-function Lines({ title, values }: { title: string; values: Record<string, unknown> }) {
-  const lines = Object.entries(values).map(
-    ([name, value]) => `${name}: ${typeof value === "string" ? value : JSON.stringify(value)}`,
-  );
-  if (!lines.length) return null;
-  return (
-    <div className={styles.part}>
-      <h3>{title}</h3>
-      <pre className={`code ${styles.request}`} role="group" aria-label={title} tabIndex={0}>
-        {lines.join("\n")}
-      </pre>
-    </div>
-  );
-}
-
-function WritesAreOff({ runner }: Props) {
-  const { environment } = runner.need;
-  const isNew = useAll("/environments").data?.every((each) => each.environment !== environment);
-  const create = useAction(async () => {
-    await ensureEnvironment(environment);
-    // Invariant: only "Send request" sends a confirmation, because only one node knows it is used.
-    runner.live.mutate({ ...runner.live.variables!, confirmed: undefined });
-  });
-  const action = isNew ? (
-    <Button
-      small
-      need={{ permission: "process.apply", environment }}
-      busy={create.isPending}
-      onClick={() => create.mutate()}
-    >
-      Create it for development
-    </Button>
-  ) : (
-    <LinkButton small href={`/environments/${encodeURIComponent(environment)}`}>
-      Open the environment
-    </LinkButton>
-  );
-  return (
-    <>
-      <Notice tone="warning" action={action}>
-        The environment {environment}{" "}
-        {isNew ? "does not exist yet." : "does not allow writes from drafts."}
-      </Notice>
-      <ErrorNotice error={create.error} />
-    </>
-  );
-}
-
-/** Show a write exactly as it would be sent. */
-export function ConfirmWrite({ runner }: Props) {
-  const { data: run, variables, reset, mutate } = runner.live;
-  const site = useDesignSite(runner.need.environment);
-  const request = run?.result.request;
-  if (!run || !request || withholds(run.result, "payloads")) return null;
-  const maySend = run.result.may_send;
-  return (
-    <Dialog title="Send this request?" size="wide" onClose={reset}>
-      <div className="stack">
-        {maySend ? (
-          <p>
-            This changes a real system, and cannot be undone here. Only the step’s first request is
-            sent, and it is never retried.
-          </p>
-        ) : (
-          <WritesAreOff runner={runner} />
-        )}
-        <code className={styles.target}>{request.target}</code>
-        <Facts
-          items={{
-            Step: run.step,
-            Environment: runner.need.environment,
-            Site: run.result.site ?? (site || undefined),
-            Destination: formatList(request.destinations),
-            Credential: formatList(request.credentials),
-          }}
-        />
-        <Lines title="Headers" values={request.headers} />
-        <Lines title="Settings" values={request.settings} />
-        <Content request={request} />
-        <div className="row end">
-          <Button autoFocus onClick={reset}>
-            Cancel
-          </Button>
-          <Button
-            variant="primary"
-            icon={Send}
-            disabled={!maySend}
-            onClick={() => mutate({ ...variables, step: run.step, confirmed: run })}
-          >
-            Send request
-          </Button>
-        </div>
-      </div>
-    </Dialog>
   );
 }

@@ -1,6 +1,6 @@
 import { Pin } from "lucide-react";
 import type { Schema } from "@/api/client";
-import { Badge, Button, Notice } from "@/ui";
+import { Button, Notice } from "@/ui";
 import { DialogButton } from "@/ui/DialogButton";
 import { capitalize, formatList, plural } from "@/ui/format";
 import { Findings } from "../Findings";
@@ -30,14 +30,24 @@ function Problems({ outcome, runner, selected, onSelect }: Props) {
   const { findings, error, missing_response: missing, reason, assumed } = outcome;
   const name = pinName(runner.model, missing?.step ?? "");
   const step = runner.model.byPath.get(missing?.step ?? "");
+  const until = runner.run?.body.until ?? undefined;
   const pin = (
     <span className="row">
+      {missing?.is_write && (
+        <Button
+          small
+          variant="primary"
+          busy={runner.start.isPending}
+          onClick={() => runner.assume(until)}
+        >
+          Assume a response
+        </Button>
+      )}
       {missing && (!step || callsTarget(step)) && (
         <RunStepButton
-          variant="primary"
-          runner={runner}
+          variant={missing.is_write ? undefined : "primary"}
           step={missing.step}
-          until={runner.run?.body.until ?? undefined}
+          {...{ runner, until }}
         >
           Get the real response
         </RunStepButton>
@@ -53,7 +63,11 @@ function Problems({ outcome, runner, selected, onSelect }: Props) {
   );
   return (
     <>
-      <Findings title="Fix these errors to run the draft" findings={findings} />
+      <Findings
+        title="Fix these errors to run the draft"
+        findings={findings}
+        editor={{ files: runner.files, onSelect }}
+      />
       {error && (
         <Notice
           tone="danger"
@@ -73,6 +87,7 @@ function Problems({ outcome, runner, selected, onSelect }: Props) {
       {missing && (
         <Notice tone="warning" title={`${name || "A step"} needs a response`} action={name && pin}>
           {capitalize(missing.message)}
+          {missing.is_write && ". A draft run writes nothing, so the response is not known."}
         </Notice>
       )}
       {outcome.state === "COMPLETED" &&
@@ -147,12 +162,11 @@ export function RunResult({ outcome, runner, selected, onSelect }: Props) {
         )}
         {effects.length > 0 && (
           <Part title="Would be sent" note={plural(effects.length, "effect")}>
-            {effects.map(({ step, target, key, effect, sent }, index) => (
+            {effects.map(({ step, target, key, sent }, index) => (
               <div key={index} className={styles.part}>
                 <span className="row">
                   <code>{`${target} ${key}`}</code>
                   <small>{step}</small>
-                  {effect === "once" && <Badge tone="warning">Once</Badge>}
                 </span>
                 {sent != null && <ValueView label={`Sent by ${step}`} value={sent} />}
               </div>

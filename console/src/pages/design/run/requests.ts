@@ -8,6 +8,8 @@ import { setValue } from "@/process/edit";
 import type { Process } from "@/process/model";
 import type { Finding } from "../Findings";
 import { typedDocuments } from "../sampleData";
+import type { SampleData } from "../sampleData";
+import { pinnedInput, takesResponse } from "./outcome";
 import type { Outcome } from "./outcome";
 import { placeholder, withPlaceholders } from "./unfinishedSteps";
 
@@ -17,6 +19,27 @@ export type RunBody = Omit<Schema<"StepRunBody">, "step"> & { files: Record<stri
 export interface Source {
   model: Process;
   path: string;
+}
+
+/** Return the request that runs a draft on a sample and pinned responses. */
+export function runBody(
+  { environment, process, files }: Pick<RunBody, "environment" | "process" | "files">,
+  model: Process,
+  { context, ...pins }: SampleData,
+  sample: Sample | undefined,
+): RunBody {
+  // A process that is started by hand and fetches its own data needs no sample.
+  const isManual = (model.trigger?.type ?? "manual") === "manual";
+  const fallback = isManual && model.steps.some(takesResponse) ? [{}] : undefined;
+  return {
+    trigger_types: sample?.triggerTypes,
+    ...context,
+    trigger: context?.trigger ?? sample?.trigger,
+    ...{ environment, files },
+    process: model.name || process,
+    documents: sample?.documents.length ? sample.documents.map(({ value }) => value) : fallback,
+    ...pinnedInput(model, pins, sample),
+  };
 }
 
 function finishedPart(body: RunBody, { model, path }: Source, findings: readonly Finding[]) {
@@ -81,8 +104,9 @@ export async function runStep(full: RunBody, source: Source, step: string) {
 
 export type LiveRun = Awaited<ReturnType<typeof runStep>>;
 
-export async function sendStep(preview: LiveRun): Promise<LiveRun> {
-  const body = { ...preview.body, confirmation: preview.result.confirmation ?? "" };
+export async function sendStep(preview: LiveRun, rollsBack = false): Promise<LiveRun> {
+  const confirmation = preview.result.confirmation ?? "";
+  const body = { ...preview.body, confirmation, ...(rollsBack && { roll_back: true }) };
   const options = { body, ...atDesignSite(body.environment) };
   return { ...preview, result: await request("post", "/draft-runs/step/send", options) };
 }

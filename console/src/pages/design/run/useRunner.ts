@@ -10,10 +10,11 @@ import type { Process } from "@/process/model";
 import { toast, useUrlState } from "@/ui";
 import type { Workspace } from "../draft/workspace";
 import type { SampleData } from "../sampleData";
-import { pinnedInput, takesResponse, unchangedRecords, usableAnswers, withPins } from "./outcome";
+import { pinName, unchangedRecords, usableAnswers } from "./outcome";
+import { withAnswers, withPins } from "./outcome";
 import type { Outcome } from "./outcome";
-import { readTrigger, runDraft, runStep, sendStep, traceSteps } from "./requests";
-import type { LiveRun, RunBody, Source } from "./requests";
+import { readTrigger, runBody, runDraft, runStep, sendStep, traceSteps } from "./requests";
+import type { LiveRun, Source } from "./requests";
 
 export interface Run {
   body: Schema<"DraftRunBody">;
@@ -30,6 +31,7 @@ interface StepRequest {
   until?: string;
   /** The preview of the write that the user has confirmed. */
   confirmed?: LiveRun;
+  rollsBack?: boolean;
 }
 
 interface Trace {
@@ -59,20 +61,7 @@ export function useRunner(
   const [run, setRun] = useState<Run>();
   const [traced, setTraced] = useState<Trace>();
 
-  function bodyOf({ context, ...pins } = data): RunBody {
-    // A process that is started by hand and fetches its own data needs no sample.
-    const isManual = (model.trigger?.type ?? "manual") === "manual";
-    const fallback = isManual && model.steps.some(takesResponse) ? [{}] : undefined;
-    return {
-      trigger_types: sample?.triggerTypes,
-      ...context,
-      trigger: context?.trigger ?? sample?.trigger,
-      ...{ environment, files },
-      process: model.name || process,
-      documents: sample?.documents.length ? sample.documents.map(({ value }) => value) : fallback,
-      ...pinnedInput(model, pins, sample),
-    };
-  }
+  const bodyOf = (pins = data) => runBody(workspace, model, pins, sample);
 
   const text = useSettled(files[source.path] ?? "");
   // The forms and the mapper get each step's input without the user having to run anything.
@@ -119,8 +108,8 @@ export function useRunner(
   });
 
   const live = useMutation({
-    mutationFn: ({ step, confirmed }: StepRequest) =>
-      confirmed ? sendStep(confirmed) : runStep(bodyOf(), source, step),
+    mutationFn: ({ step, confirmed, rollsBack }: StepRequest) =>
+      confirmed ? sendStep(confirmed, rollsBack) : runStep(bodyOf(), source, step),
     onMutate: () => setPanel("result"),
     onSuccess({ result }, { until }) {
       if (withholds(result, "payloads")) return;
@@ -129,6 +118,17 @@ export function useRunner(
       if (result.state === "DONE") start.mutate({ until, data: next, isFollowUp: true });
     },
   });
+
+  /** Run the draft, and pin an invented response for each write that needs one. */
+  async function assumeWrites(until?: string, pins = data): Promise<void> {
+    const missing = (await start.mutateAsync({ until, data: pins })).outcome.missing_response;
+    if (!missing?.is_write) return;
+    const answers = withAnswers(model, pins.answers, { [missing.step]: missing.example });
+    if (JSON.stringify(answers) === JSON.stringify(pins.answers)) return;
+    const name = pinName(model, missing.step);
+    toast(`Assumed a response for ${name}. To change it, edit the step’s pinned response.`);
+    return assumeWrites(until, { ...pins, ...remember({ answers }) });
+  }
 
   /** Change the sample data, and save it with the draft if the user may. */
   function remember(change: SampleData): SampleData {
@@ -152,8 +152,10 @@ export function useRunner(
     .map((permission) => ({ ...need, permission }))
     .find((each) => !can(each));
   return {
-    ...{ need, model, data, remember, panel, setPanel, start, live, run },
+    ...{ need, model, files, data, remember, panel, setPanel, start, live, run },
     liveNeed: liveNeed ?? need,
+    // `start` reports its own error.
+    assume: (until?: string) => void assumeWrites(until).catch(() => {}),
     readTrigger: () => readTrigger(bodyOf(), source),
     /** Whether the process, the input and the responses are still those of the last run. */
     isCurrent:

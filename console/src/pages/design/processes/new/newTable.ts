@@ -46,6 +46,8 @@ const WHOLE = /^-?\d+$/;
 const LEADING_ZERO = /^-?0\d/;
 /** Longer numbers are usually identifiers, and a float would round them. */
 const DIGITS_MAX = 15;
+const CODE_DIGITS_MIN = 4;
+const PHONE_DIGITS_MIN = 7;
 const ISO_FORMS: Partial<Record<ColumnType, [example: string, pattern: RegExp]>> = {
   date: ["2026-12-31", /^\d{4}-\d\d-\d\d$/],
   timestamp: ["2026-12-31 14:05:09", /^\d{4}-\d\d-\d\d([T ]\d\d:\d\d(:\d\d(\.\d{1,6})?)?)?$/],
@@ -106,10 +108,19 @@ function findIdentifier(texts: readonly string[]): string | undefined {
   );
 }
 
+/** Return whether whole numbers may be postcodes, phone numbers or the like, rather than counts. */
+function mayBeCodes(texts: readonly string[]): boolean {
+  const lengths = texts.filter((text) => !text.startsWith("-")).map((text) => text.length);
+  if (lengths.length < texts.length) return false;
+  return lengths.every((n) => n >= CODE_DIGITS_MIN) || lengths.some((n) => n >= PHONE_DIGITS_MIN);
+}
+
 function proposeType(texts: readonly string[], isKey: boolean): ColumnType {
   if (!texts.length) return "text";
-  // 20261231 may be a date, but only as a number does it stay as it is written.
-  if (texts.every((text) => WHOLE.test(text))) return findIdentifier(texts) ? "text" : "integer";
+  // 20261231 may be a date, but it would not stay as it is written.
+  if (texts.every((text) => WHOLE.test(text))) {
+    return findIdentifier(texts) || mayBeCodes(texts) ? "text" : "integer";
+  }
   const type = PROPOSED.find((each) => sharedFormats(each, texts).length) ?? "text";
   // The keys 1.1 and 1.10 would be the same number.
   return type === "decimal" && (isKey || findIdentifier(texts)) ? "text" : type;
@@ -194,6 +205,16 @@ export function expressionFor(column: NewColumn): string {
   // The step's `types` turns only an empty string into null.
   const blank = { when: `${trimmed(value)} = ""`, then: "null" };
   return writeRecipe({ rules: column.type === "text" ? [] : [blank], value });
+}
+
+/** Return the rule that keeps a later code such as 01067 from being stored as a number. */
+export function codeRule({ field, type, texts }: NewColumn) {
+  // The user has accepted the loss of the zeros that the sample shows.
+  if (type !== "integer" || texts.some((text) => LEADING_ZERO.test(text))) return [];
+  return {
+    name: `${field} must not start with 0 or +, which its number column would drop`,
+    that: `$not($contains($string(${quoteName(field)}), /^\\s*(0\\d|\\+)/))`,
+  };
 }
 
 /** Return an expression for a key column's value, if the file can write it in several ways. */

@@ -324,6 +324,7 @@ test("the snapshot has the current files of every template", async () => {
   const built = Object.fromEntries(Object.keys(STARTERS).map((id) => [id, build(id)]));
   built["csv-to-existing-table"] = build("csv-to-database", INTO_EXISTING);
   built["csv-to-new-table"] = build("csv-to-database", INTO_NEW);
+  built["folder-to-new-table"] = build("folder-to-database", INTO_NEW);
   const existing = matchTable(TABLE, COLUMNS.concat({ name: "RING", type: "integer" }));
   built["copy-to-existing-table"] = build("database-copy", { existing, uniqueField: "ring" });
   built["api-to-existing-table"] = build("api-to-database", { existing: REPORT });

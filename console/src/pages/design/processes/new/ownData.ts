@@ -17,7 +17,8 @@ import { setValue } from "@/process/edit";
 import { parseProcess } from "@/process/model";
 import { fieldsAt, pathsIn, without } from "../../files";
 import type { Files } from "../../files";
-import { convertedKinds, declaredTypes, expressionFor, inventFor, storedKey } from "./newTable";
+import { codeRule, convertedKinds, declaredTypes, expressionFor } from "./newTable";
+import { inventFor, storedKey } from "./newTable";
 import type { NewColumn } from "./newTable";
 import { countRepeats, EXAMINED_MAX, inventLike, looksLikeValue } from "./sampleValues";
 import { processPath } from "./templateFiles";
@@ -286,9 +287,10 @@ function saving(own: OwnData, connection: string, columnOf = columnsFor(own)) {
   const isConverted = (createdColumn(own, own.key)?.type ?? "text") !== "text";
   const notBlank = isConverted ? ` and ${trimmed(quoteName(own.key))} != ""` : "";
   const rule = { name: `${own.key} must not be empty`, that: hasValue(own, own.key) + notBlank };
+  const codeRules = createdColumns(own).flatMap(codeRule);
   const match = [columnOf.get(own.key)!];
   return {
-    check: { id: "check-key", type: "validate", rules: [rule] },
+    check: { id: "check-key", type: "validate", rules: [rule, ...codeRules] },
     map: { id: "map-row", type: "map", to, ...(Object.keys(types).length > 0 && { types }) },
     save: {
       id: "save-row",
@@ -345,6 +347,12 @@ function sending(own: OwnData, connection: string) {
   };
 }
 
+function watching(own: OwnData): Fields {
+  const pattern = `*${own.source.slice(withoutExtension(own.source).length)}`;
+  // Only an execution that has the whole file can see a repeated key.
+  return { pattern, per: "event", ...fileSettings(own) };
+}
+
 function query(own: OwnData, connection: string) {
   return { id: "read-rows", type: "sql.query", connection, statement: select(own) };
 }
@@ -399,18 +407,38 @@ export const STARTERS: Record<string, Starter | undefined> = {
       };
     },
   },
+  "folder-to-database": {
+    from: "file",
+    asks: ["key", "table"],
+    rewrite(own, connection) {
+      const { check, map, save, track } = saving(own, connection("sql"));
+      const steps = [check, ...rejectingRepeats(own), map, save];
+      const withKey = (key: unknown) => ({ ...record(own, 2), [own.key]: key });
+      return {
+        description: `Load each new file such as ${own.source} into ${own.target}, and then archive the file.`,
+        trigger: watching(own),
+        track,
+        steps: steps.map((step) => ({ ...step, on_error: "dead_letter" })),
+        cases: [
+          {
+            name: `saves a row, and sets those whose ${own.key} is empty or repeated aside`,
+            input: [record(own, 1), withKey(""), withKey(record(own, 1)[own.key])],
+            expect: { effects: [save.id], dead_letters: [check.id, "check-repeat"] },
+          },
+        ],
+      };
+    },
+  },
   "folder-to-api": {
     from: "file",
     asks: ["key", "path"],
     rewrite(own, connection) {
       const { base, send, answers, effects } = sending(own, connection("http"));
-      const pattern = `*${own.source.slice(withoutExtension(own.source).length)}`;
       const check = { ...saving(own, "").check, on_error: "dead_letter" };
       const rows = [record(own, 1), { ...record(own, 2), [own.key]: record(own, 1)[own.key] }];
       return {
         description: `Send each row of a new file such as ${own.source} to ${base}, and then archive the file.`,
-        // Only an execution that has the whole file can see a repeated key.
-        trigger: { pattern, per: "event", ...own.read },
+        trigger: watching(own),
         track: saving(own, "").track,
         steps: [
           check,

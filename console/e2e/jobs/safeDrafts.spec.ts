@@ -1,0 +1,192 @@
+/** Trying a draft is safe, and the designer changes no data by a guess. */
+
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, expectAccessible } from "../fixtures";
+import { test } from "./newUser";
+import type { EmptyCluster } from "./newUser";
+import { enterDatabase, field } from "./systems";
+
+const ORDERS = `molecule: 2
+process: orders
+owner: admin
+steps:
+  - id: all
+    type: transaction
+    effect_key: '"order " & number'
+    steps:
+      - id: header
+        type: sql.insert
+        connection: orders-database
+        table: heads
+        values: { number: number }
+        returning: id
+        output: { into: saved }
+      - { id: each, type: split, path: lines, item_number: position }
+      - id: line
+        type: sql.insert
+        connection: orders-database
+        table: lines
+        values: { head: $parent.saved.id, position: position, total: qty * price }
+  - id: bill
+    type: http.request
+    connection: shop
+    method: POST
+    path: /orders
+    once_per: { invoice: number }
+    output: { into: invoice }
+`;
+const ORDER = { number: "A-1", lines: [{ qty: 3, price: 4.1 }] };
+const CHECKED = `molecule: 2
+process: checked
+owner: admin
+steps:
+  - { id: each, type: split, path: lines }
+  - { id: large, type: filter, if: 'qty != "" and qty > 1' }
+`;
+
+async function sql({ systems }: EmptyCluster, statement: string) {
+  const body = JSON.stringify([statement]);
+  return (await (await fetch(`${systems}/control/sql`, { method: "POST", body })).json())[0];
+}
+
+async function createDraft(cluster: EmptyCluster, process: string, files: object) {
+  const sample_data = { sample: { origin: "order.json", documents: [{ value: ORDER }] } };
+  await post(cluster, "environments", { environment: "dev", kind: "development" });
+  return (await post(cluster, "drafts", { environment: "dev", process, files, sample_data })).id;
+}
+
+async function post({ url, adminToken }: EmptyCluster, path: string, data: object) {
+  const headers = { authorization: `Bearer ${adminToken}`, "content-type": "application/json" };
+  const options = { method: "POST", headers, body: JSON.stringify(data) };
+  const response = await fetch(`${url}/api/v1/${path}`, options);
+  expect(response.ok, await response.clone().text()).toBe(true);
+  return response.json();
+}
+
+test("a trial repeats and half-writes nothing", async ({ page, user, cluster, arrived }) => {
+  test.setTimeout(240_000);
+  const dialog = page.getByRole("dialog");
+  const stored = () =>
+    sql(cluster, "SELECT number, position, total::text FROM heads LEFT JOIN lines ON head = id");
+  await sql(cluster, "CREATE TABLE heads (id serial PRIMARY KEY, number text)");
+  await sql(cluster, "CREATE TABLE lines (head integer, position integer, total numeric(12,2))");
+  const shop = { base_url: `${cluster.systems}/api`, headers: { "X-API-Key": cluster.apiKey } };
+  const id = await createDraft(cluster, "orders", {
+    "processes/orders.yaml": ORDERS,
+    "connections/shop.yaml": "connection: shop\nconnector: http\n",
+    "environments/dev.yaml": JSON.stringify({ environment: "dev", connections: { shop } }),
+  });
+  await page.goto(`/drafts/${id}?step=all`);
+  await user.press("New connection");
+  await enterDatabase(user, dialog, cluster);
+  await user.press("Save connection");
+  await expect(dialog).toHaveCount(0);
+
+  await user.press("Run draft");
+  await user.press("Get the real response");
+  await expect(dialog).toContainText("line: sql.insert lines");
+  await expectAccessible(page);
+  await page.screenshot({ path: "/tmp/shot1.png" });
+  await user.press("Try and roll back");
+  await expect(page.getByText("rolled it back")).toBeVisible();
+  await expect(page.getByText("bill needs a response")).toBeVisible();
+  await page.screenshot({ path: "/tmp/shot2.png" });
+  await user.press("Assume a response");
+  await expect(page.getByText("Completed", { exact: true })).toBeVisible();
+  expect([await stored(), await arrived("orders")]).toEqual([[], []]);
+
+  await user.click(page.locator('[data-step="bill"]'));
+  await user.press("Run this step");
+  await user.press("Send request");
+  await expect(page.getByText("Sent 1 real request")).toBeVisible();
+  await user.press("Run this step");
+  await expect(page.getByText("an earlier request has sent this record")).toBeVisible();
+  await page.screenshot({ path: "/tmp/shot3.png" });
+
+  await user.press("Deploy");
+  await user.click(dialog.getByRole("button", { name: "Deploy", exact: true }));
+  await expect(dialog).toContainText("is deployed");
+  const input = { environment: "dev", process: "orders", documents: [ORDER] };
+  const execution = await post(cluster, "executions?wait=30s", input);
+  expect(execution.state).toBe("COMPLETED");
+  expect(JSON.stringify(execution)).not.toContain("different request");
+  expect(await stored()).toEqual([["A-1", 1, "12.30"]]);
+  expect(await arrived("orders")).toHaveLength(1);
+});
+
+test("an invalid entry stays, and is a problem", async ({ page, user, cluster }) => {
+  const id = await createDraft(cluster, "checked", { "processes/checked.yaml": CHECKED });
+  const select = (step: string) => user.click(page.locator(`[data-step="${step}"]`));
+  const [rule, limit] = [field(page, "Condition 1: value"), field(page, "Maximum parts")];
+  await page.goto(`/drafts/${id}?step=large`);
+
+  await user.type(rule, "9,5");
+  await page.keyboard.press("Escape");
+  await select("each");
+  if (!(await limit.isVisible())) await user.click(page.getByText(/^More/).last());
+  await user.type(limit, "2.000");
+  await select("large");
+  await expect(rule).toHaveValue("9,5");
+  await user.press("2 errors");
+  await page.screenshot({ path: "/tmp/shot4.png" });
+  await user.press("Deploy");
+  await expect(page.getByRole("dialog")).toContainText("A rule is not finished");
+  await page.screenshot({ path: "/tmp/shot5.png" });
+  await user.press("Go to each");
+  await expect(limit).toHaveValue("2.000");
+
+  await user.type(limit, "2000");
+  await select("large");
+  await user.type(rule, "9.5");
+  await expect(page.getByRole("button", { name: "No problems" })).toBeVisible();
+
+  await page.keyboard.press("Escape");
+  await user.press("Add step");
+  for (const words of ["set field", "uppercase"]) {
+    await page.keyboard.press("ControlOrMeta+a");
+    await page.keyboard.type(words);
+    await expect(page.getByRole("option").first()).toContainText("Map fields");
+  }
+});
+
+test("a watched folder is loaded with its codes and dates", async ({ page, user, cluster }) => {
+  test.setTimeout(240_000);
+  const dialog = page.getByRole("dialog");
+  const header = "id;zip;floor;since\r\n";
+  const sample = `${header}1;10115;3;31.01.2026\r\n2;80331;12;\r\n`;
+  await page.goto("/processes");
+  await user.press("New process");
+  await user.click(dialog.getByText("Watched folder to database"));
+  await user.press("Next");
+  await user.upload(field(page, "Your file"), "tenants.csv", sample);
+  await enterDatabase(user, page.getByRole("group", { name: "folder-to-database-db" }), cluster);
+  await user.type(field(page, "Folder"), cluster.folder);
+  await user.press("Create draft");
+  await user.choose(field(page, "Type of since"), "Text");
+  await user.press("Create draft");
+
+  await user.click(page.locator('[data-step="map-row"]'));
+  await user.press("Open data mapper");
+  await user.click(field(page, "Target fields").getByRole("treeitem", { name: /^since/ }));
+  await user.press("Date");
+  await user.press("Apply mapping");
+  await user.press("Deploy");
+  await expect(dialog.getByRole("table", { name: "Columns of tenants" })).toContainText(
+    /zip\s*Text.*floor\s*Whole number.*since\s*Date/s,
+  );
+  await page.screenshot({ path: "/tmp/shot6.png" });
+  await user.click(dialog.getByRole("button", { name: "Deploy", exact: true }));
+  await expect(dialog).toContainText("is deployed");
+
+  writeFileSync(join(cluster.folder, "new.csv"), `${sample}3;01067;0;01.02.2026\r\n4;1;007;\r\n`);
+  await expect
+    .poll(() => sql(cluster, "SELECT count(*) FROM tenants").catch(() => []), { timeout: 60_000 })
+    .toEqual([[3]]);
+  expect(
+    await sql(
+      cluster,
+      "SELECT zip, floor, since::text, pg_typeof(since)::text FROM tenants WHERE id = 3",
+    ),
+  ).toEqual([["01067", 0, "2026-02-01", "date"]]);
+});

@@ -1,0 +1,20 @@
+import { expect, test } from "vitest";
+import { inFormWords, proposalsIn } from "./advice";
+
+test.each([
+  ["add `on_error: dead_letter`", "add “If the step fails” = `dead_letter`"],
+  ["`once_per` is empty", "“Send only once for each” is empty"],
+  ["set `options.max_failed: 5`", "set “Failed documents to tolerate” = `5`"],
+  ["no field `from` or `order_id`", "no field `from` or `order_id`"],
+])("%s is worded as in the form", (advice, expected) => {
+  expect(inFormWords(advice)).toBe(expected);
+});
+
+test("only a complete instruction for the step's own setting becomes a button", () => {
+  const fix =
+    "add `effect: idempotent`, or a key as in `once_per: {a: id}`; remove `retry: 3`, " +
+    "set `when: CONDITION`, or set `dedup: none`";
+  expect(proposalsIn(fix, "http.request", ["effect", "once_per", "retry", "when"])).toEqual([
+    { name: "effect", value: "idempotent", label: expect.stringContaining("Safety of repeating") },
+  ]);
+});
