@@ -3,9 +3,11 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, expectAccessible } from "../fixtures";
-import { test } from "./newUser";
+import { test as base } from "./newUser";
 import type { EmptyCluster } from "./newUser";
 import { enterDatabase, field } from "./systems";
+
+type Post = (path: string, data: object) => Promise<{ id: string; state: string }>;
 
 const ORDERS = `molecule: 2
 process: orders
@@ -50,21 +52,23 @@ async function sql({ systems }: EmptyCluster, statement: string) {
   return (await (await fetch(`${systems}/control/sql`, { method: "POST", body })).json())[0];
 }
 
-async function createDraft(cluster: EmptyCluster, process: string, files: object) {
+const test = base.extend<{ post: Post }>({
+  post: ({ cluster, request }, use) =>
+    use(async (path, data) => {
+      const headers = { authorization: `Bearer ${cluster.adminToken}` };
+      const response = await request.post(`${cluster.url}/api/v1/${path}`, { headers, data });
+      await expect(response).toBeOK();
+      return response.json();
+    }),
+});
+
+async function createDraft(post: Post, process: string, files: object) {
   const sample_data = { sample: { origin: "order.json", documents: [{ value: ORDER }] } };
-  await post(cluster, "environments", { environment: "dev", kind: "development" });
-  return (await post(cluster, "drafts", { environment: "dev", process, files, sample_data })).id;
+  await post("environments", { environment: "dev", kind: "development" });
+  return (await post("drafts", { environment: "dev", process, files, sample_data })).id;
 }
 
-async function post({ url, adminToken }: EmptyCluster, path: string, data: object) {
-  const headers = { authorization: `Bearer ${adminToken}`, "content-type": "application/json" };
-  const options = { method: "POST", headers, body: JSON.stringify(data) };
-  const response = await fetch(`${url}/api/v1/${path}`, options);
-  expect(response.ok, await response.clone().text()).toBe(true);
-  return response.json();
-}
-
-test("a trial repeats and half-writes nothing", async ({ page, user, cluster, arrived }) => {
+test("a trial repeats and half-writes nothing", async ({ page, user, cluster, arrived, post }) => {
   test.setTimeout(240_000);
   const dialog = page.getByRole("dialog");
   const stored = () =>
@@ -72,7 +76,7 @@ test("a trial repeats and half-writes nothing", async ({ page, user, cluster, ar
   await sql(cluster, "CREATE TABLE heads (id serial PRIMARY KEY, number text)");
   await sql(cluster, "CREATE TABLE lines (head integer, position integer, total numeric(12,2))");
   const shop = { base_url: `${cluster.systems}/api`, headers: { "X-API-Key": cluster.apiKey } };
-  const id = await createDraft(cluster, "orders", {
+  const id = await createDraft(post, "orders", {
     "processes/orders.yaml": ORDERS,
     "connections/shop.yaml": "connection: shop\nconnector: http\n",
     "environments/dev.yaml": JSON.stringify({ environment: "dev", connections: { shop } }),
@@ -108,15 +112,15 @@ test("a trial repeats and half-writes nothing", async ({ page, user, cluster, ar
   await user.click(dialog.getByRole("button", { name: "Deploy", exact: true }));
   await expect(dialog).toContainText("is deployed");
   const input = { environment: "dev", process: "orders", documents: [ORDER] };
-  const execution = await post(cluster, "executions?wait=30s", input);
+  const execution = await post("executions?wait=30s", input);
   expect(execution.state).toBe("COMPLETED");
   expect(JSON.stringify(execution)).not.toContain("different request");
   expect(await stored()).toEqual([["A-1", 1, "12.30"]]);
   expect(await arrived("orders")).toHaveLength(1);
 });
 
-test("an invalid entry stays, and is a problem", async ({ page, user, cluster }) => {
-  const id = await createDraft(cluster, "checked", { "processes/checked.yaml": CHECKED });
+test("an invalid entry stays, and is a problem", async ({ page, user, post }) => {
+  const id = await createDraft(post, "checked", { "processes/checked.yaml": CHECKED });
   const select = (step: string) => user.click(page.locator(`[data-step="${step}"]`));
   const [rule, limit] = [field(page, "Condition 1: value"), field(page, "Maximum parts")];
   await page.goto(`/drafts/${id}?step=large`);
@@ -180,9 +184,11 @@ test("a watched folder is loaded with its codes and dates", async ({ page, user,
   await expect(dialog).toContainText("is deployed");
 
   writeFileSync(join(cluster.folder, "new.csv"), `${sample}3;01067;0;01.02.2026\r\n4;1;007;\r\n`);
+  const count = (rows: string) => sql(cluster, `SELECT count(*) FROM ${rows}`);
   await expect
-    .poll(() => sql(cluster, "SELECT count(*) FROM tenants").catch(() => []), { timeout: 60_000 })
-    .toEqual([[3]]);
+    .poll(() => count("pg_tables WHERE tablename = 'tenants'"), { timeout: 60_000 })
+    .toEqual([[1]]);
+  await expect.poll(() => count("tenants")).toEqual([[3]]);
   expect(
     await sql(
       cluster,

@@ -1,11 +1,11 @@
 import { expect, test, vi } from "vitest";
 import type { FieldSchema } from "./components";
-import { changeKey, fits, fromText, labelOf, modesOf } from "./editors";
+import { changeKey, fromText, labelOf, modeFor, modesOf } from "./editors";
 import { fieldsOf, unknownFields } from "./sections";
 
 test.each<[FieldSchema, unknown, string]>([
   [{ type: "integer" }, 3, "number"],
-  [{ type: "integer" }, "three", "yaml"],
+  [{ type: "integer" }, "three", "number"],
   [{ "x-kind": "texts" }, "one", "list"],
   [{ "x-kind": "template" }, "a ${b}", "template"],
   [{ "x-kind": "template" }, { a: 1 }, "map"],
@@ -16,9 +16,7 @@ test.each<[FieldSchema, unknown, string]>([
   [{ "x-kind": "template", properties: {} }, { a: 1 }, "object"],
   [{}, undefined, "yaml"],
 ])("the schema %j shows %j in the %s editor", (schema, value, expected) => {
-  expect(modesOf(schema, value).find(({ editor }) => fits(editor, value))?.editor.is).toBe(
-    expected,
-  );
+  expect(modeFor(modesOf(schema, value), value).editor.is).toBe(expected);
 });
 
 test("typed digits become a number only where that loses nothing", () => {
