@@ -46,6 +46,13 @@ steps:
   - { id: each, type: split, path: lines }
   - { id: large, type: filter, if: 'qty != "" and qty > 1' }
 `;
+const ADVISED = `molecule: 2
+process: advised
+owner: admin
+steps:
+  - { id: send, type: http.request, connection: shop, method: POST, path: /pay }
+  - { id: find, type: sql.query, connection: db, statement: SELECT 1, output: { into: row } }
+`;
 
 async function sql({ systems }: EmptyCluster, statement: string) {
   const body = JSON.stringify([statement]);
@@ -91,11 +98,9 @@ test("a trial repeats and half-writes nothing", async ({ page, user, cluster, ar
   await user.press("Get the real response");
   await expect(dialog).toContainText("line: sql.insert lines");
   await expectAccessible(page);
-  await page.screenshot({ path: "/tmp/shot1.png" });
   await user.press("Try and roll back");
   await expect(page.getByText("rolled it back")).toBeVisible();
   await expect(page.getByText("bill needs a response")).toBeVisible();
-  await page.screenshot({ path: "/tmp/shot2.png" });
   await user.press("Assume a response");
   await expect(page.getByText("Completed", { exact: true })).toBeVisible();
   expect([await stored(), await arrived("orders")]).toEqual([[], []]);
@@ -106,7 +111,6 @@ test("a trial repeats and half-writes nothing", async ({ page, user, cluster, ar
   await expect(page.getByText("Sent 1 real request")).toBeVisible();
   await user.press("Run this step");
   await expect(page.getByText("an earlier request has sent this record")).toBeVisible();
-  await page.screenshot({ path: "/tmp/shot3.png" });
 
   await user.press("Deploy");
   await user.click(dialog.getByRole("button", { name: "Deploy", exact: true }));
@@ -119,7 +123,8 @@ test("a trial repeats and half-writes nothing", async ({ page, user, cluster, ar
   expect(await arrived("orders")).toHaveLength(1);
 });
 
-test("an invalid entry stays, and is a problem", async ({ page, user, post }) => {
+test("an invalid entry stays, and is a problem", async ({ page, user, post, expectedErrors }) => {
+  expectedErrors.push(/422.*apply.plan/);
   const id = await createDraft(post, "checked", { "processes/checked.yaml": CHECKED });
   const select = (step: string) => user.click(page.locator(`[data-step="${step}"]`));
   const [rule, limit] = [field(page, "Condition 1: value"), field(page, "Maximum parts")];
@@ -133,10 +138,8 @@ test("an invalid entry stays, and is a problem", async ({ page, user, post }) =>
   await select("large");
   await expect(rule).toHaveValue("9,5");
   await user.press("2 errors");
-  await page.screenshot({ path: "/tmp/shot4.png" });
   await user.press("Deploy");
-  await expect(page.getByRole("dialog")).toContainText("A rule is not finished");
-  await page.screenshot({ path: "/tmp/shot5.png" });
+  await expect(page.getByRole("dialog")).toContainText(/Maximum parts.*A rule is not finished/s);
   await user.press("Go to each");
   await expect(limit).toHaveValue("2.000");
 
@@ -150,7 +153,7 @@ test("an invalid entry stays, and is a problem", async ({ page, user, post }) =>
   for (const words of ["set field", "uppercase"]) {
     await page.keyboard.press("ControlOrMeta+a");
     await page.keyboard.type(words);
-    await expect(page.getByRole("option").first()).toContainText("Map fields");
+    await expect(page.getByRole("dialog").getByRole("option").first()).toContainText("Map fields");
   }
 });
 
@@ -179,7 +182,6 @@ test("a watched folder is loaded with its codes and dates", async ({ page, user,
   await expect(dialog.getByRole("table", { name: "Columns of tenants" })).toContainText(
     /zip\s*Text.*floor\s*Whole number.*since\s*Date/s,
   );
-  await page.screenshot({ path: "/tmp/shot6.png" });
   await user.click(dialog.getByRole("button", { name: "Deploy", exact: true }));
   await expect(dialog).toContainText("is deployed");
 
@@ -195,4 +197,30 @@ test("a watched folder is loaded with its codes and dates", async ({ page, user,
       "SELECT zip, floor, since::text, pg_typeof(since)::text FROM tenants WHERE id = 3",
     ),
   ).toEqual([["01067", 0, "2026-02-01", "date"]]);
+});
+
+test("advice is applied with a button", async ({ page, user, post }) => {
+  const id = await createDraft(post, "advised", {
+    "processes/advised.yaml": ADVISED,
+    "connections/shop.yaml": "connection: shop\nconnector: http\n",
+    "connections/db.yaml": "connection: db\nconnector: sql\n",
+  });
+  await page.goto(`/drafts/${id}?step=find`);
+  await expect(page.locator('[data-step="send"]')).not.toContainText("once");
+  await user.press("Set “Output as” to one");
+  await expect(page.getByRole("button", { name: "No problems" })).toBeVisible();
+});
+
+test("a dropdown's choice and a new token survive Escape", async ({ page, user }) => {
+  await page.goto("/access?tab=tokens");
+  await user.press("Create token");
+  await user.choose(field(page, "Expires after"), "7 days");
+  await page.keyboard.press("Escape");
+  await user.press("Keep editing");
+  await user.type(field(page, "Name"), "script");
+  await user.press("Create");
+  await expect(page.getByRole("dialog")).toHaveAccessibleName("Your new token script");
+  await page.getByRole("button", { name: "Done" }).press("Escape");
+  await user.press("Done");
+  await expect(page.getByRole("dialog")).toHaveCount(0);
 });

@@ -63,7 +63,7 @@ def describe(item: PerformRequest, connections: Sequence[Connection]) -> dict[st
         "headers": {},
         "settings": {},
         "is_transaction": item.block is not None,
-        "has_key": item.step.once_per is not None or item.step.effect_key is not None,
+        "has_key": _has_key(item.step),
     }
     if item.block is not None:
         members = [one for one in step_roles.nested(item.step.members) if one.kind == "operation"]
@@ -82,6 +82,12 @@ def describe(item: PerformRequest, connections: Sequence[Connection]) -> dict[st
         return view | _content(body)
     rest = {name: value for name, value in body.items() if name != "content"}
     return view | {"settings": _step_settings(item) | readable(rest)} | _content(body["content"])
+
+
+def _has_key(step: StepNode) -> bool:
+    """Return whether the cluster or the database remembers the records that a step has sent."""
+    has_ledger = "exactly_once" in step.spec.fields and step.config.boolean("exactly_once")
+    return step.once_per is not None or (has_ledger and step.effect_key is not None)
 
 
 def _summary(step: StepNode) -> str:

@@ -91,6 +91,7 @@ FIELDS: Final[dict[tuple[str, str], int]] = {
     ("snowflake.write", "time_zone"): 13,
     ("split", "charset=cp932"): 13,
     ("split", "format=mt940"): 13,
+    ("split", "item_number"): 13,
     ("sql.call", "rows=one_or_null"): 13,
     ("sql.call", "time_zone"): 13,
     ("sql.delete", "time_zone"): 13,

@@ -112,7 +112,7 @@ export function Inspector(props: Props) {
     .slice(0, NOTICES_MAX);
   const problems = own
     .filter(isAtField)
-    .map((each) => ({ path: each.keyPath.slice(keyPath.length), message: each.message }));
+    .map((each) => ({ path: each.keyPath.slice(keyPath.length), message: adviceOf(each) }));
   const [sought, seek] = useState<{ name: string; selection: unknown }>();
   const settings = settingNames(catalog, component, kind);
   const onChange = (path: KeyPath, next: unknown) =>

@@ -11,6 +11,7 @@ import { parseProcess, pathAtOffset, TRIGGER } from "@/process/model";
 import type { Process } from "@/process/model";
 import { inFormWords } from "../forms/advice";
 import type { PlacedEntry } from "../forms/invalidEntries";
+import { fieldLabel } from "../forms/labels";
 import { keySettingOf, wordsOf } from "../guarantees/repeats";
 import type { KeySetting } from "../guarantees/repeats";
 
@@ -24,6 +25,8 @@ export interface Problem {
   fix?: string;
   /** The type of the step or trigger. */
   type?: string;
+  /** The name of the setting, if the problem is about one of them as a whole. */
+  setting?: string;
   location: string;
   /** The offsets in the linted text. A problem in another file has none. */
   range?: { from: number; to: number };
@@ -81,13 +84,19 @@ export function locate(findings: Schema<"FindingShape">[], file: string, text: s
     const location = nameOf(process, path);
     const range = { from, to: from + token.length };
     const [fix, asks] = [finding.fix, keySettingOf(finding)];
-    return { severity, message, fix, type, location, range, path, keyPath, asks };
+    const isSetting = keyPath.length === (step?.keyPath.length ?? 1) + 1;
+    const setting = path && isSetting ? String(keyPath.at(-1)) : undefined;
+    return { severity, message, fix, type, setting, location, range, path, keyPath, asks };
   });
 }
 
 /** Return a problem in the words of the form in which it is solved. */
-export function adviceOf({ message, type, asks }: Problem): string {
-  return asks ? `${wordsOf(asks).risk} ${wordsOf(asks).question}` : inFormWords(message, type);
+export function adviceOf({ message, type = "", setting, path, asks }: Problem): string {
+  if (asks) return `${wordsOf(asks).risk} ${wordsOf(asks).question}`;
+  const text = inFormWords(message, type);
+  if (!setting || !text.startsWith(`${setting} `)) return text;
+  const label = fieldLabel({ type, kind: path === TRIGGER ? "trigger" : "step" }, setting);
+  return `“${label}”${text.slice(setting.length)}`;
 }
 
 /** Add the invalid entries of the steps that still exist. */

@@ -6,7 +6,6 @@ import { valueAt } from "@/process/document";
 import { Button, IconButton } from "@/ui";
 import { isRecord } from "../samples/shape";
 import { SchemaPicker } from "../schemas/SchemaPicker";
-import { inFormWords } from "./advice";
 import type { FieldSchema } from "./components";
 import { FormContext } from "./context";
 import type { ControlProps } from "./context";
@@ -160,7 +159,7 @@ export function FormField({ hideLabel, ...props }: ControlProps & { hideLabel?: 
       />
       {problems.map((message) => (
         <small key={message} data-tone="danger">
-          <Prose text={inFormWords(message)} />
+          <Prose text={message} />
         </small>
       ))}
       {hint && <Hint id={hintId} text={hint} />}

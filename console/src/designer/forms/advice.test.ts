@@ -13,7 +13,7 @@ test.each([
 test("only a complete instruction for the step's own setting becomes a button", () => {
   const fix =
     "add `effect: idempotent`, or a key as in `once_per: {a: id}`; remove `retry: 3`, " +
-    "set `when: CONDITION`, or set `dedup: none`";
+    "set `retry: 1` on the trigger, set `when: CONDITION`, or set `dedup: none`";
   expect(proposalsIn(fix, "http.request", ["effect", "once_per", "retry", "when"])).toEqual([
     { name: "effect", value: "idempotent", label: expect.stringContaining("Safety of repeating") },
   ]);

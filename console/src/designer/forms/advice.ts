@@ -8,6 +8,9 @@ const SETTING = /`(options\.)?([a-z][a-z_]*)(?:: ([^`]+))?`/g;
 /** The words after which a setting is meant as it is written, and not as an example. */
 const INSTRUCTION = /\b(add|set|use|write|declare|with)( the line)? $/i;
 
+/** The words after a setting that belongs to another step or to the trigger. */
+const ELSEWHERE = /^ (on|in|to) (?!this )/;
+
 /** Replace each setting, such as `on_error: fail`, with its label. `type` is the step's. */
 export function inFormWords(text: string, type = ""): string {
   if (text.includes(UNFINISHED.slice(1))) return "A rule is not finished. Complete or remove it.";
@@ -27,15 +30,18 @@ export interface Proposal {
 
 /** Return the settings among `names` that a remedy spells out completely. */
 export function proposalsIn(fix: string, type: string, names: readonly string[]): Proposal[] {
-  return [...fix.matchAll(SETTING)].flatMap(({ 1: options, 2: name = "", 3: written, index }) => {
-    const isComplete = written && !/\.\.\.|…|\b[A-Z]{3,}\b/.test(written);
-    if (options || !isComplete || !names.includes(name)) return [];
-    const { data: value, error } = parseYaml(written);
-    if (error || !INSTRUCTION.test(fix.slice(0, index))) return [];
-    const label =
-      name === "accept_warnings"
-        ? "Accept this warning"
-        : `Set “${fieldLabel({ type, kind: "step" }, name)}” to ${written}`;
-    return [{ name, value, label }];
-  });
+  return [...fix.matchAll(SETTING)].flatMap(
+    ({ 0: whole, 1: options, 2: name = "", 3: written, index }) => {
+      const isComplete = written && !/\.\.\.|…|\b[A-Z]{3,}\b/.test(written);
+      if (options || !isComplete || !names.includes(name)) return [];
+      if (ELSEWHERE.test(fix.slice(index + whole.length))) return [];
+      const { data: value, error } = parseYaml(written);
+      if (error || !INSTRUCTION.test(fix.slice(0, index))) return [];
+      const label =
+        name === "accept_warnings"
+          ? "Accept this warning"
+          : `Set “${fieldLabel({ type, kind: "step" }, name)}” to ${written}`;
+      return [{ name, value, label }];
+    },
+  );
 }

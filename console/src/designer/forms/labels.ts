@@ -167,6 +167,7 @@ const LABELS: Record<string, string> = {
   "stop.what": "What to stop",
   "table.get.by": "Secondary key",
   "table.put.was": "Value read earlier",
+  "transaction.batch": "Share a transaction between documents",
   "wait.for": "Duration",
   "wait.for_ms": "Computed duration in milliseconds",
   "wait.until": "Wait until",

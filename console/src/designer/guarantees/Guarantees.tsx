@@ -1,5 +1,6 @@
 import type { Schema } from "@/api/client";
 import { Badge } from "@/ui";
+import { inFormWords } from "../forms/advice";
 import { Prose } from "../forms/Hint";
 import styles from "./guarantees.module.css";
 
@@ -27,7 +28,7 @@ export function Guarantees({ lines }: { lines: readonly Line[] }) {
               {own.map(({ steps, text, fix }) => (
                 <dd key={text + fix}>
                   {steps.length > 0 && <strong>{steps.join(", ")}: </strong>}
-                  <Prose text={`${text} ${fix}`.trim()} />
+                  <Prose text={inFormWords(`${text} ${fix}`.trim())} />
                 </dd>
               ))}
             </div>

@@ -28,6 +28,7 @@ const TYPES: Record<string, ValueType> = {
   integer: "number",
   boolean: "boolean",
   date: "string",
+  timestamp: "string",
   object: "object",
 };
 const FUNCTIONS: Record<string, (value: string, name: string) => string> = {

@@ -45,7 +45,12 @@ export function CompareDialog({ process, active, onClose }: Props) {
       return { value: version, label: describe(version) + note };
     });
   return (
-    <Dialog title={`Compare versions of ${process}`} size="wide" onClose={onClose}>
+    <Dialog
+      isUnsaved={false}
+      title={`Compare versions of ${process}`}
+      size="wide"
+      onClose={onClose}
+    >
       <Loaded query={query}>
         {() => (
           <div className="columns">

@@ -51,6 +51,7 @@ export const OUTPUT_FORMATS = [
   "[D01]/[M01]/[Y0001] [H01]:[m01]",
   "[M01]/[D01]/[Y0001] [h]:[m01] [PN]",
   "[H01]:[m01]",
+  `${ISO_DATE}T[H01]:[m01]:[s01]`,
   `${ISO_DATE}T[H01]:[m01]:[s01][Z01:01]`,
   "iso",
   "seconds",
@@ -60,7 +61,7 @@ export const OUTPUT_FORMATS = [
 /** The type that each ISO 8601 output format has, and so gives a new column. */
 export const DATE_TYPES: Record<string, string | undefined> = {
   [ISO_DATE]: "date",
-  [`${ISO_DATE} [H01]:[m01]:[s01]`]: "timestamp",
+  [`${ISO_DATE}T[H01]:[m01]:[s01]`]: "timestamp",
   [`${ISO_DATE}T[H01]:[m01]:[s01][Z01:01]`]: "timestamptz",
   iso: "timestamptz",
 };

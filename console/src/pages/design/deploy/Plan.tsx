@@ -1,5 +1,6 @@
 import type { Schema } from "@/api/client";
 import { useAll } from "@/api/paging";
+import { inFormWords } from "@/designer/forms/advice";
 import { Prose } from "@/designer/forms/Hint";
 import { Guarantees } from "@/designer/guarantees/Guarantees";
 import { CredentialDialog } from "@/pages/credentials/CredentialDialog";
@@ -26,7 +27,7 @@ function Problem({ text, environment }: { text: string; environment: string }) {
   if (!credential)
     return (
       <p>
-        <Prose text={capitalize(withControlNames(text))} />
+        <Prose text={capitalize(inFormWords(withControlNames(text)))} />
       </p>
     );
   return (
