@@ -153,7 +153,7 @@ test("an invalid entry stays, and is a problem", async ({ page, user, post, expe
   for (const words of ["set field", "uppercase"]) {
     await page.keyboard.press("ControlOrMeta+a");
     await page.keyboard.type(words);
-    await expect(page.getByRole("dialog").getByRole("option").first()).toContainText("Map fields");
+    await expect(page.getByRole("menuitem").first()).toContainText("Map fields");
   }
 });
 
@@ -208,7 +208,7 @@ test("advice is applied with a button", async ({ page, user, post }) => {
   await page.goto(`/drafts/${id}?step=find`);
   await expect(page.locator('[data-step="send"]')).not.toContainText("once");
   await user.press("Set “Output as” to one");
-  await expect(page.getByRole("button", { name: "No problems" })).toBeVisible();
+  await expect(field(page, "Output as")).toHaveValue("one");
 });
 
 test("a dropdown's choice and a new token survive Escape", async ({ page, user }) => {

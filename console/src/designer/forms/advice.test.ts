@@ -18,3 +18,9 @@ test("only a complete instruction for the step's own setting becomes a button", 
     { name: "effect", value: "idempotent", label: expect.stringContaining("Safety of repeating") },
   ]);
 });
+
+test("each value that the advice offers becomes a button", () => {
+  const fix = "set `rows: all` to always get a list, `rows: one` for a row, or `rows: one_or_null`";
+  const values = proposalsIn(fix, "sql.query", ["rows"]).map(({ value }) => value);
+  expect(values).toEqual(["all", "one", "one_or_null"]);
+});

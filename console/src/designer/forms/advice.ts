@@ -9,7 +9,7 @@ const SETTING = /`(options\.)?([a-z][a-z_]*)(?:: ([^`]+))?`/g;
 const INSTRUCTION = /\b(add|set|use|write|declare|with)( the line)? $/i;
 
 /** The words after a setting that belongs to another step or to the trigger. */
-const ELSEWHERE = /^ (on|in|to) (?!this )/;
+const ELSEWHERE = /^ (on|in|to) (the|that|it|each|step)\b/;
 
 /** Replace each setting, such as `on_error: fail`, with its label. `type` is the step's. */
 export function inFormWords(text: string, type = ""): string {
@@ -36,7 +36,9 @@ export function proposalsIn(fix: string, type: string, names: readonly string[])
       if (options || !isComplete || !names.includes(name)) return [];
       if (ELSEWHERE.test(fix.slice(index + whole.length))) return [];
       const { data: value, error } = parseYaml(written);
-      if (error || !INSTRUCTION.test(fix.slice(0, index))) return [];
+      const before = fix.slice(0, index);
+      const isAlternative = /(,| or) $/.test(before) && before.includes(`set \`${name}: `);
+      if (error || !(isAlternative || INSTRUCTION.test(before))) return [];
       const label =
         name === "accept_warnings"
           ? "Accept this warning"
