@@ -302,6 +302,7 @@ class Runtime:
             speculate=lambda *given: self._volatile.speculator.run(*given),  # noqa: PLW0108
             speculate_group=lambda *given: self._volatile.speculator.run_group(*given),  # noqa: PLW0108
         )
+        self._replica.add_listener(self._submitter.entry_applied)
 
     def _build_agent(self) -> None:
         config, launch, worker_metrics = self._config, self._launch, self.metrics.workers

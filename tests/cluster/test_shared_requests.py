@@ -383,17 +383,17 @@ async def test_each_request_changes_only_the_fields_that_it_has(lab):
     assert any([await lab.was_shared(one.execution) for one in responses["together"][::3]])
 
 
-async def test_the_balances_of_late_events_add_up(lab):
+async def test_each_late_event_is_counted_in_its_own_balance(lab):
     await lab.database.run(
         "INSERT INTO together SELECT n, '', 0, 99 FROM generate_series(0, 59, 4) n"
     )
     responses = await lab.send_all(
         posts("together", [{"id": n, "total": n, "version": n} for n in range(60)])
     )
-    totals = Counter()
-    for one in responses:
-        totals.update((await lab.read(one.execution, "/balance"))["totals"])
-    assert +totals == {"executions": 60, "read": 60, "delivered": 45, "filtered": 15}
+    for n, one in enumerate(responses):
+        totals = +Counter((await lab.read(one.execution, "/balance"))["totals"])
+        assert totals == {"executions": 1, "read": 1, "delivered" if n % 4 else "filtered": 1}
+    assert any([await lab.was_shared(one.execution) for one in responses[::4]])
 
 
 @pytest.mark.parametrize("path", ["together", "echo-durable/{}"])

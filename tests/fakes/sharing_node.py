@@ -46,6 +46,10 @@ class SharingNode(WorkingNode):
         # A test has no idle listener, whose first requests would run alone.
         self.gateway.pipeline._groups._alone_max = 0
 
+    def give_own_attempts(self):
+        """Assign each request by itself, as in a backlog."""
+        self.gateway.submitter._unshared_until_ms["dev", "job"] = 2**62
+
     async def request(self, request):
         await self._send_packages(w.ToWorker(request=request))
         services = self._services(request.shared.order)
@@ -69,18 +73,21 @@ class SharingNode(WorkingNode):
         return [reply.results[0] for reply in await asyncio.gather(*requests)]
 
     async def run_assigned(self, during=lambda _attempts, _orders: None):
-        """Run the assigned executions together, and return the orders left to run alone."""
-        state, orders, alone = self.node.state, [], []
-        for execution in [one for one in state.executions.values() if one.state == "ASSIGNED"]:
-            rows = await self.node.store.payloads(assignment_messages.required_payloads(execution))
+        """Run the assigned executions together, and return those that are left to run alone."""
+        state, orders, handled = self.node.state, [], []
+        running = [one for one in state.executions.values() if one.state == "ASSIGNED"]
+        for execution in map(state.executions.get, list(state.nodes["n1"].held)):
+            names = assignment_messages.required_payloads(state, execution)
+            rows = await self.node.store.payloads(names)
             orders.append(assignment_messages.run_message(state, rows, execution))
         await self._send_packages(w.ToWorker(run=orders[0]))
         async with asyncio.TaskGroup() as group:
-            attempts = SharedAttempts(self._services(orders[0]), group, alone.append, alone.append)
-            alone += [order for order in orders if not attempts.add(order)]
+            attempts = SharedAttempts(self._services(orders[0]), group, id, handled.append)
+            assert all([attempts.add(order) for order in orders])
             await asyncio.sleep(0)
             during(attempts, orders)
-        return alone
+        self.deferred = handled
+        return [one.id for one in running if one.id in state.executions]
 
 
 @contextlib.asynccontextmanager

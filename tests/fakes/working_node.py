@@ -211,7 +211,9 @@ class WorkingNode:
             owner = {"node": "n1", "incarnation": state.nodes["n1"].incarnation}
             assignment = c.AssignExecution(epoch=state.epoch, execution=execution.id, **owner)
             await node.commit_command(assign_execution=assignment)
-        rows = await node.store.payloads(assignment_messages.required_payloads(execution))
+        rows = await node.store.payloads(
+            assignment_messages.required_payloads(node.state, execution)
+        )
         counted = await assignment_messages.counted_before(node.store, execution)
         order = assignment_messages.run_message(state, rows, execution, counted)
         await self._send_packages(w.ToWorker(run=order))

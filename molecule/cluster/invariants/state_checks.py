@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from molecule.cluster.invariants import override_checks, queue_checks
 from molecule.cluster.lifecycle import transitions
 from molecule.cluster.rules import listener_routes, replay_table
-from molecule.cluster.rules.executions import dead_letter_resolution
+from molecule.cluster.rules.executions import dead_letter_resolution, fencing
 from molecule.cluster.rules.reporting import failover_tracking
 from molecule.cluster.rules.scheduling import quotas, run_queues, trigger_index
 from molecule.cluster.state.cluster_state import ClusterState
@@ -31,6 +31,7 @@ def violations(state: ClusterState) -> list[str]:
     return [
         *_check_conservation(state),
         *_check_owners(state),
+        *_check_shared_attempts(state),
         *_check_lanes(state),
         *_check_concurrency_keys(state),
         *_check_stragglers(state),
@@ -72,7 +73,7 @@ def _check_owners(state: ClusterState) -> Iterator[str]:
     """Check that each assignment has a unique fencing token and one live incarnation as owner."""
     tokens: set[int] = set()
     for execution in state.executions.values():
-        if execution.state is not _S.ASSIGNED:
+        if execution.state is not _S.ASSIGNED or execution.carrier:
             continue
         if execution.token in tokens or not 0 < execution.token <= state.token_last:
             yield (
@@ -105,7 +106,7 @@ def _check_owners(state: ClusterState) -> Iterator[str]:
     held: Counter[tuple[str, str]] = Counter(
         (execution.environment, execution.process)
         for execution in state.executions.values()
-        if execution.state is _S.ASSIGNED
+        if execution.state is _S.ASSIGNED and not execution.carrier
     )
     live = Counter((item.environment, item.process) for item in state.executions.values())
     for name, share in state.shares.items():
@@ -114,6 +115,18 @@ def _check_owners(state: ClusterState) -> Iterator[str]:
         if share.held != held[name]:
             yield f"slots used by {name}: counted {share.held}, recounted {held[name]}"
     yield from _check_usage(state)
+
+
+def _check_shared_attempts(state: ClusterState) -> Iterator[str]:
+    """Check that each request with a carrier is indexed, and has that carrier's assignment."""
+    requests = [one for one in state.executions.values() if one.carrier]
+    indexed = [(name, id_) for name, ids in state.shared_attempts.items() for id_ in ids]
+    if sorted(indexed) != sorted((one.carrier, one.id) for one in requests):
+        yield "shared attempts and their index differ"
+    for one in requests:
+        carrier = state.executions.get(one.carrier)
+        if carrier is None or not all(fencing.is_current(x, one.token) for x in (one, carrier)):
+            yield f"{one.id} shares an attempt of {one.carrier} that has ended"
 
 
 def _check_lanes(state: ClusterState) -> Iterator[str]:
@@ -486,7 +499,7 @@ def _check_usage(state: ClusterState) -> Iterator[str]:
     for execution in state.executions.values():
         usage = recounted.setdefault(execution.environment, Usage())
         usage.backlog += 1
-        usage.running += execution.state is ExecutionState.ASSIGNED
+        usage.running += execution.state is ExecutionState.ASSIGNED and not execution.carrier
         usage.documents_bytes += quotas.input_bytes(state, execution)
     for table in state.retained.values():
         for record in table.values():

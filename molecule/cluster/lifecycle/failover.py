@@ -11,7 +11,7 @@ from typing import Final
 from molecule.cluster.lifecycle import failover_hold, transitions, unrecorded_requests
 from molecule.cluster.rules import replay_table
 from molecule.cluster.rules.data import key_sets
-from molecule.cluster.rules.scheduling import run_queues
+from molecule.cluster.rules.scheduling import run_queues, shared_attempts
 from molecule.cluster.rules.write_order import interrupted_writes
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.entry_changes import Changes
@@ -38,6 +38,8 @@ def fail_over(
     flight. `crash` is set if the worker died during one of its steps. Later attempts then get a
     dedicated worker, and too many crashes of such a worker lead to quarantine.
     """
+    for request in shared_attempts.requests_of(state, execution):
+        fail_over(state, request, changes, reason=reason)
     changes.touch(execution)
     state.totals["moved"] += 1
     unrecorded_requests.mark_possibly_unrecorded(state, execution)

@@ -16,6 +16,7 @@ from molecule.cluster.lifecycle import (
     dedup_window,
     execution_json,
     failover_hold,
+    unrecorded_requests,
     waiting_dispatchers,
 )
 from molecule.cluster.rules import replay_table
@@ -29,7 +30,12 @@ from molecule.cluster.rules.executions import (
     straggler_key_locks,
 )
 from molecule.cluster.rules.reporting import balance_postings, failure_notifications
-from molecule.cluster.rules.scheduling import connection_gates, passed_turns, run_queues
+from molecule.cluster.rules.scheduling import (
+    connection_gates,
+    passed_turns,
+    run_queues,
+    shared_attempts,
+)
 from molecule.cluster.rules.write_order import record_queues, writers
 from molecule.cluster.state.cluster_state import ClusterState, Node, Version
 from molecule.cluster.state.entry_changes import Changes, HistoryRow, Transition
@@ -43,12 +49,14 @@ from molecule.cluster.state.execution import (
 from molecule.cluster.state.replicated_limits import clamp_instant
 from molecule.model.errors import invariant
 from molecule.model.naming.ids import Token
+from molecule.model.runtime import scheduling_reasons
 from molecule.model.runtime.execution_states import PARKED, TERMINAL, ExecutionState, can_transition
 
 _S: Final = ExecutionState
 _CHILD_BATCH_WAIT_MS: Final = 10_000
 """How long a parent waits for further child executions after one has finished."""
 
+_BY_HINT: Final[Mapping[str, str]] = {"reason": "hint"}
 _NO_ERROR: Final[Mapping[str, str]] = {"error_code": "", "error": "", "step": ""}
 
 
@@ -89,7 +97,8 @@ def assign(
     execution.node = node.id
     execution.incarnation = node.incarnation
     execution.token = state.token_last
-    execution.attempts += 1
+    # A request that has left its group continues the same attempt.
+    execution.attempts += execution.reason not in scheduling_reasons.LEFT_GROUP
     execution.started_at_ms = execution.started_at_ms or state.time_ms
     failover_hold.unpin(state, execution)
     node.held[execution.id] = None
@@ -100,6 +109,31 @@ def assign(
     _enter_state(state, execution, _S.ASSIGNED, changes, {**assignment_facts, **facts})
     changes.add_event(state, execution, "assigned", facts)
     return execution.token
+
+
+def share_attempt(
+    state: ClusterState, request: Execution, carrier: Execution, changes: Changes
+) -> None:
+    """Make a new request a row in the attempt of `carrier`."""
+    _leave_state(state, request, changes)
+    request.node, request.incarnation = carrier.node, carrier.incarnation
+    request.token, request.attempts, request.started_at_ms = carrier.token, 1, state.time_ms
+    request.carrier = carrier.id
+    shared_attempts.add(state, request)
+    _enter_state(state, request, _S.ASSIGNED, changes, _BY_HINT)
+    changes.add_event(state, request, "assigned", _BY_HINT)
+
+
+def _release_requests(state: ClusterState, carrier: Execution, changes: Changes) -> None:
+    """Give each unfinished request an attempt of its own, because its carrier's has ended."""
+    for request in shared_attempts.requests_of(state, carrier):
+        unrecorded_requests.mark_possibly_unrecorded(state, request)
+        if carrier.token_ended == carrier.token:
+            requeue(state, request, changes, reason=scheduling_reasons.RUNS_ALONE)
+        else:
+            # The owner of a cancelled carrier can still write while its lease lasts.
+            until_ms = state.time_ms + state.lease_hold_ms
+            wait(state, request, changes, until_ms=until_ms, reason=scheduling_reasons.RUNS_ALONE)
 
 
 def requeue(state: ClusterState, execution: Execution, changes: Changes, *, reason: str) -> None:
@@ -469,7 +503,10 @@ def _leave_state(state: ClusterState, execution: Execution, changes: Changes) ->
             state.expiries.remove(execution.expires_at_ms, execution.id)
             if execution.progress is not None:
                 execution.progress.awaited = ()
+        case _S.ASSIGNED if execution.carrier:
+            shared_attempts.remove(state, execution)
         case _S.ASSIGNED:
+            _release_requests(state, execution, changes)
             node = state.nodes[execution.node]
             del node.held[execution.id]
             writers.on_attempt_ended(state, execution, changes)

@@ -21,6 +21,7 @@ from molecule.cluster.rules import feature_gates, replay_table
 from molecule.cluster.rules.executions import fencing, step_records, straggler_key_locks
 from molecule.cluster.rules.reporting import failover_tracking
 from molecule.cluster.rules.reporting.failover_tracking import LossEvidence
+from molecule.cluster.rules.scheduling import shared_attempts
 from molecule.cluster.state import replicated_limits
 from molecule.cluster.state.cluster_state import ClusterState, Node
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
@@ -279,7 +280,11 @@ def declare_lost(state: ClusterState, node: Node, changes: Changes, evidence: Lo
     node.lost_at_ms = state.time_ms
     node.lost_reason = evidence.reason
     loss = failover_tracking.open_report(state, node, changes, evidence)
-    held = [state.executions[execution_id] for execution_id in node.held]
+    held = [
+        execution
+        for carrier in map(state.executions.__getitem__, node.held)
+        for execution in (*shared_attempts.requests_of(state, carrier), carrier)
+    ]
     moved = 0
     for execution in held:
         if execution.state is not ExecutionState.ASSIGNED:

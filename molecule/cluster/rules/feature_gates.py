@@ -31,6 +31,7 @@ FIELDS: Final[dict[str, int]] = {
     "SetCredential.from_ledger": 13,
     "SubmitExecution.event_record": 13,
     "SubmitExecution.event_version": 13,
+    "SubmitExecution.shares_attempt": 13,
     "WriteEntry.lands_within_ms": 13,
 }
 """The rules version that added each field to an existing protobuf message, keyed by

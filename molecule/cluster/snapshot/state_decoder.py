@@ -15,7 +15,12 @@ from molecule.cluster.rules import listener_routes
 from molecule.cluster.rules.data import item_queues, retention
 from molecule.cluster.rules.executions import concurrent_retries
 from molecule.cluster.rules.reporting import audit_log
-from molecule.cluster.rules.scheduling import connection_gates, run_queues, trigger_index
+from molecule.cluster.rules.scheduling import (
+    connection_gates,
+    run_queues,
+    shared_attempts,
+    trigger_index,
+)
 from molecule.cluster.rules.write_order import writers
 from molecule.cluster.snapshot import (
     access_rows,
@@ -421,8 +426,11 @@ def _rebuild_indexes(state: ClusterState) -> None:
         run_queues.put_in_lane(state, execution)
     assigned = [execution for execution in executions if execution.state is _S.ASSIGNED]
     for execution in sorted(assigned, key=lambda execution: execution.token):
-        state.nodes[execution.node].held[execution.id] = None
-        run_queues.charge_share(state, execution)
+        if execution.carrier:
+            shared_attempts.add(state, execution)
+        else:
+            state.nodes[execution.node].held[execution.id] = None
+            run_queues.charge_share(state, execution)
     for ended in sorted(state.ended.values(), key=lambda ended: ended.serial):
         state.keys[ended.idempotency_key] = ended.id
         if ended.is_erased:

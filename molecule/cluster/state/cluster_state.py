@@ -496,6 +496,8 @@ class ClusterState:
     """Executions that hold or await each concurrency key, in commit order. The first ones
     hold it.
     """
+    shared_attempts: dict[ExecutionId, dict[ExecutionId, Execution]] = field(default_factory=dict)
+    """The requests that share the attempt of each carrier."""
     key_stragglers: dict[KeyName, dict[ExecutionId, None]] = field(default_factory=dict)
     """Stragglers by concurrency key, which may be empty. Each counts against the key's limit."""
     straggler_ends: DueTimes = field(default_factory=DueTimes)

@@ -1,6 +1,6 @@
 """The side effects of one log entry: rows to write, executions to check and alarms to raise.
 
-The state machine fills `Changes` for the surrounding I/O code and reads back only
+The state machine fills `Changes` for the surrounding I/O code and reads back only `carrier` and
 `overloaded_triggers`. Records that are created several times per execution are named tuples,
 because a frozen dataclass is several times slower to build. Rows that are updated in place are only
 marked in `DirtyMarks`; they are encoded when the storage writer calls `StateMachine.take_dirty`.
@@ -154,6 +154,8 @@ class Changes:
     """The latest ID among the entry's commands. Consecutive commands may share one."""
     is_command_repeated: bool = field(default=False, kw_only=True)
     rejected_command_id: str = field(default="", kw_only=True)
+    carrier: Execution | None = field(default=None, kw_only=True)
+    """The execution whose attempt the entry's further requests may join."""
     timeline: list[TimelineRow] = field(default_factory=list)
     history: list[HistoryRow] = field(default_factory=list)
     postings: list[Posting] = field(default_factory=list)

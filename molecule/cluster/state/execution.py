@@ -35,6 +35,9 @@ NO_NODE: Final = NodeId("")
 NO_GROUP: Final = GroupId("")
 
 
+NO_CARRIER: Final = ExecutionId("")
+
+
 NO_TOKEN: Final = Token(0)
 
 
@@ -395,6 +398,8 @@ class Execution:
     """None while its data is as old as its acceptance."""
     record_label: str = ""
     """Names the only record that it can write, if that is known; see `record_queues.py`."""
+    carrier: ExecutionId = NO_CARRIER
+    """The execution whose attempt it shares; see `shared_attempts.py`."""
 
     @property
     def intents(self) -> dict[EffectKey, Intent]:

@@ -214,9 +214,12 @@ class WriteOperation(CoreCapabilities, ABC):
             if table_rules.refuses(self._table_rules, receipt):
                 # The engine divides a batch until it has found the document.
                 raise table_rules.refusal(self._target.name or "the table")
+            receipt = table_rules.explained(self._table_rules, receipt)
+            is_mixed = receipt is not None and 0 < receipt.skipped < receipt.sent
+            if call.is_shared and is_mixed and not (receipt and receipt.skipped_at):
+                raise refuse_batches("each caller's balance needs to know which rows were left out")
             if call.save_results is not None:
                 await call.save_results(_with_results(Reply(), results))
-        receipt = table_rules.explained(self._table_rules, receipt)
         is_repeat = not new.bodies
         notes = write.detail()
         if self._target.key and write.writer.version and counts.uncounted:

@@ -26,6 +26,11 @@ REROUTED: Final = "rerouted"
 POOL_BUSY: Final = "pool_busy"
 """Too many executions on the node wait for a connection's pool."""
 
+RUNS_ALONE: Final = "runs_alone"
+GROUP_ABANDONED: Final = "group_abandoned"
+LEFT_GROUP: Final = (RUNS_ALONE, GROUP_ABANDONED)
+"""The reasons of a request that a shared attempt has not finished."""
+
 OWNER_LOST: Final = frozenset(
     {"lease_expired", "node_dead", "higher_incarnation", "worker_died", UNREACHABLE, LOCATION_LOST}
 )
@@ -98,6 +103,8 @@ EXPLANATIONS: Final[Mapping[str, str]] = {
         "other worker slots are kept for other processes"
     ),
     "handed_back": "the node returned the execution for reassignment",
+    RUNS_ALONE: "the request did not finish together with the others, so it runs alone",
+    GROUP_ABANDONED: "the requests could not run together, so each runs alone",
     "in_doubt": ("an effect that must not happen twice was started but never confirmed"),
     "wait": "a step requested a wait",
     "timer": "a step requested a wait",

@@ -211,6 +211,9 @@ class AgentCore:
                 out.to_workers.append((held.worker, w.ToWorker(stop=stop)))
                 return
             self._stop_held(held, stop.reason, out, now_us=now_us)
+        elif any(one.run.token == stop.token for one in self.held.values()):
+            # The request shares an attempt, which may still write it. The leader repeats the stop.
+            return
         if stop.key_waits and self._releasing.get(stop.execution, 0) < stop.token:
             # No worker has the execution, so acknowledge the stop here and block later deliveries.
             self._releasing[stop.execution] = stop.token

@@ -11,14 +11,13 @@ from molecule.cluster.lifecycle import unrecorded_requests
 from molecule.cluster.rules import standby_protection, trigger_starts
 from molecule.cluster.rules.data.document_refs import signal_slot
 from molecule.cluster.rules.executions import child_executions, data_loss_window, lost_keys
-from molecule.cluster.rules.scheduling import run_queues
+from molecule.cluster.rules.scheduling import run_queues, shared_attempts
 from molecule.cluster.rules.write_order import writers
 from molecule.cluster.state.cluster_state import (
     ClusterState,
     Deployment,
     Node,
     TriggerAssignment,
-    Version,
 )
 from molecule.cluster.state.execution import Execution, Intent, Signal
 from molecule.cluster.state.records.concurrency_key import Straggler
@@ -26,7 +25,6 @@ from molecule.model.naming import completion_signals
 from molecule.model.naming.ids import ExecutionId
 from molecule.model.runtime import workloads
 from molecule.model.runtime.execution_states import ExecutionState
-from molecule.model.runtime.versions import version_traits
 from molecule.model.runtime.versions.version_traits import SCHEDULED
 from molecule.node.access.records import hold_records
 from molecule.node.backup.ledger import ERASURE_KIND
@@ -36,7 +34,6 @@ from molecule.wire.v1 import peer_pb2 as p
 from molecule.wire.v1 import worker_pb2 as w
 
 _RESULT: Final = "result"
-_SHARING_RULES: Final = 13
 
 PayloadName = tuple[str, str]
 """The key of a stored payload: the execution ID and the kind of payload, such as `input`."""
@@ -75,7 +72,7 @@ async def counted_before(rows: PayloadRows, execution: Execution) -> Mapping[str
     return None
 
 
-def required_payloads(execution: Execution) -> list[PayloadName]:
+def required_payloads(state: ClusterState, execution: Execution) -> list[PayloadName]:
     """Return the keys of the stored payloads that a worker needs to run `execution`."""
     slots = ["input"]
     if execution.sequence:
@@ -84,6 +81,7 @@ def required_payloads(execution: Execution) -> list[PayloadName]:
     slots += [signal_slot(item.id) for item in unconsumed]
     ended = [completion_signals.completed_execution(item.awaited.name) for item in unconsumed]
     names: list[PayloadName] = [(execution.id, slot) for slot in slots]
+    names += [(one.id, "input") for one in shared_attempts.requests_of(state, execution)]
     return names + [(item, _RESULT) for item in ended if item]
 
 
@@ -93,18 +91,6 @@ def upcoming_inputs(state: ClusterState, execution: Execution) -> Iterator[Paylo
         for name in state.key_queues.get(key, ()):
             if state.executions[name].state is ExecutionState.PENDING:
                 yield name, "input"
-
-
-def _may_share(state: ClusterState, execution: Execution, version: Version) -> bool:
-    return (
-        version_traits.SHARES_REQUESTS in version.traits
-        and state.rules_version >= _SHARING_RULES
-        and execution.attempts == 1
-        and not (execution.origin or execution.begins_at or execution.input.digests)
-        and execution.progress is None
-        and execution.data_age is None
-        and not any(gate.is_gated for gate in version.gates)
-    )
 
 
 def run_message(
@@ -160,7 +146,10 @@ def run_message(
         counted_writes=counted_writes,
         has_counted_writes=counted_writes is not None,
     )
-    run.may_share = _may_share(state, execution, version) and not run.protected
+    run.may_share = shared_attempts.may_share(state, execution)
+    for one in shared_attempts.requests_of(state, execution):
+        row = rows.get((one.id, "input"))
+        run.requests.add(execution=one.id, input=row and row.inline, trace=one.trace)
     if whole.progress:
         run.skipped.extend(whole.progress.skipped)
     run.keys_lost_at_ms, run.doubts_unknown_keys = data_loss_window.missing_keys(state, execution)

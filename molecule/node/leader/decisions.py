@@ -295,7 +295,7 @@ class LeaderCore:
         for transition in changes.transitions:
             if transition.target is ExecutionState.ASSIGNED:
                 execution = state.executions.get(transition.execution)
-                if execution is not None:
+                if execution is not None and not execution.carrier:
                     effects.deliver.append(Delivery(execution.id, execution.token))
             elif transition.source is ExecutionState.ASSIGNED:
                 stops = list(self._stops_for_unassigned(transition.execution, transition.target))

@@ -564,7 +564,7 @@ class LeaderService:
             names = [
                 name
                 for _, execution in batch
-                for name in assignment_messages.required_payloads(execution)
+                for name in assignment_messages.required_payloads(state, execution)
             ]
             upcoming = assignment_messages.upcoming_inputs(state, batch[0][1]) if batch else ()
             payloads, read = await self._rows.payloads(names, upcoming=upcoming), set(names)
@@ -582,7 +582,7 @@ class LeaderService:
                     or not core.has_current_session(state, session.node)
                 ):
                     continue
-                if not read.issuperset(assignment_messages.required_payloads(execution)):
+                if not read.issuperset(assignment_messages.required_payloads(state, execution)):
                     # A signal arrived in the meantime. Requeue the delivery so that its payload is
                     # read too.
                     self._queue_deliveries([delivery])

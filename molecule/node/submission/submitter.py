@@ -18,6 +18,7 @@ from molecule.cluster.rules.executions import event_reruns
 from molecule.cluster.rules.scheduling import maintenance_mode, quotas, speculation
 from molecule.cluster.state.cluster_state import ClusterState, Deployment, Version
 from molecule.cluster.state.command_outcome import Rejected
+from molecule.cluster.state.entry_changes import EntryResult
 from molecule.cluster.state.records.listener import Listener
 from molecule.config import Limits
 from molecule.model.codec import payload
@@ -35,6 +36,8 @@ from molecule.model.errors import (
 from molecule.model.naming import execution_ids
 from molecule.model.naming.ids import NodeId, ProcessName, VersionId
 from molecule.model.runtime import overload_error
+from molecule.model.runtime.scheduling_reasons import GROUP_ABANDONED
+from molecule.model.runtime.shared_requests import PAUSE_MS
 from molecule.model.runtime.versions import version_traits
 from molecule.node.access import promotion_rules
 from molecule.node.access.records import site_attachment_records
@@ -133,6 +136,7 @@ class Submitter:
     ) -> None:
         self._speculate, self._speculate_group = speculate, speculate_group
         self._uncommitted = 0
+        self._unshared_until_ms: dict[tuple[str, str], int] = {}
         self._reserved: Counter[NodeId] = Counter()
         """The uncommitted placement hints. Concurrent callers would otherwise all pick one node."""
         self._check_disk = check_disk
@@ -177,6 +181,14 @@ class Submitter:
                 replace(result, idempotency_key=keys[at]) if result and at in keys else result
             )
         return results, done.index
+
+    def entry_applied(self, result: EntryResult) -> None:
+        """Give requests their own attempts for a time after their process has abandoned a group."""
+        state = self._state()
+        for transition in result.changes.transitions:
+            is_abandoned = transition.facts.get("reason") == GROUP_ABANDONED
+            if is_abandoned and (one := state.executions.get(transition.execution)):
+                self._unshared_until_ms[one.environment, one.process] = state.time_ms + PAUSE_MS
 
     async def _group_commands(
         self, group: Group, hinted: list[NodeId]
@@ -223,15 +235,15 @@ class Submitter:
         if speculate is not None:
             return await speculate(list(commands.values()), version, listener), derived_keys
         hint = None
+        is_shared = state.time_ms >= self._unshared_until_ms.get((environment, version.process), 0)
         for at, command in commands.items():
+            command.shares_attempt = is_shared
             if hint is None:
                 runs[at] = Speculation(self._with_hint(command, hinted))
                 hint = command.hint if command.HasField("hint") else None
             else:
                 # Only the executions of one node can run together. The commit checks each hint.
                 command.hint.CopyFrom(hint)
-                hinted.append(NodeId(hint.node))
-                self._reserved[hinted[-1]] += 1
                 runs[at] = Speculation(c.Command(version=1, submit_execution=command))
         return runs, derived_keys
 

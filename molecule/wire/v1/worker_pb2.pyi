@@ -1763,6 +1763,7 @@ class RunExecution(_message.Message):
     INPUT_MS_FIELD_NUMBER: _builtins.int
     IS_HOLD_RELEASED_FIELD_NUMBER: _builtins.int
     MAY_SHARE_FIELD_NUMBER: _builtins.int
+    REQUESTS_FIELD_NUMBER: _builtins.int
     IS_REPLACED_FIELD_NUMBER: _builtins.int
     execution: _builtins.str
     token: _builtins.int
@@ -1861,6 +1862,10 @@ class RunExecution(_message.Message):
     def counted_writes(self) -> _containers.ScalarMap[_builtins.str, _builtins.int]:
         """For a retry: the written records that are in the balances of earlier executions, by step."""
 
+    @_builtins.property
+    def requests(self) -> _containers.RepeatedCompositeFieldContainer[Global___RunShared.Request]:
+        """The other requests that share this attempt."""
+
     def __init__(
         self,
         *,
@@ -1913,11 +1918,12 @@ class RunExecution(_message.Message):
         input_ms: _builtins.int = ...,
         is_hold_released: _builtins.bool = ...,
         may_share: _builtins.bool = ...,
+        requests: _abc.Iterable[Global___RunShared.Request] | None = ...,
         is_replaced: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["input_ref", b"input_ref", "position_ref", b"position_ref"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["alone", b"alone", "assume", b"assume", "attempt", b"attempt", "batches", b"batches", "begins_at", b"begins_at", "cancelled", b"cancelled", "careful", b"careful", "cluster_time_ms", b"cluster_time_ms", "counted_writes", b"counted_writes", "credentials_version", b"credentials_version", "deadline_in_ms", b"deadline_in_ms", "doubts_unknown_keys", b"doubts_unknown_keys", "environment", b"environment", "environment_digest", b"environment_digest", "erasure_serial", b"erasure_serial", "execution", b"execution", "has_counted_writes", b"has_counted_writes", "has_new_keys", b"has_new_keys", "input", b"input", "input_ms", b"input_ms", "input_ref", b"input_ref", "is_hold_released", b"is_hold_released", "is_replaced", b"is_replaced", "is_volatile", b"is_volatile", "keys_lost_at_ms", b"keys_lost_at_ms", "may_overwrite", b"may_overwrite", "may_repeat", b"may_repeat", "may_share", b"may_share", "open_intents", b"open_intents", "origin", b"origin", "position", b"position", "position_ref", b"position_ref", "primary_lost_at_ms", b"primary_lost_at_ms", "process", b"process", "protected", b"protected", "reconciled_keys", b"reconciled_keys", "restored_at_ms", b"restored_at_ms", "rules", b"rules", "sequence", b"sequence", "set_aside_from", b"set_aside_from", "signals", b"signals", "skipped", b"skipped", "submitted_at_ms", b"submitted_at_ms", "token", b"token", "trace", b"trace", "version", b"version", "versions_lost_at_ms", b"versions_lost_at_ms", "waits_for_targets", b"waits_for_targets", "workload", b"workload", "writes_exclusively", b"writes_exclusively"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["alone", b"alone", "assume", b"assume", "attempt", b"attempt", "batches", b"batches", "begins_at", b"begins_at", "cancelled", b"cancelled", "careful", b"careful", "cluster_time_ms", b"cluster_time_ms", "counted_writes", b"counted_writes", "credentials_version", b"credentials_version", "deadline_in_ms", b"deadline_in_ms", "doubts_unknown_keys", b"doubts_unknown_keys", "environment", b"environment", "environment_digest", b"environment_digest", "erasure_serial", b"erasure_serial", "execution", b"execution", "has_counted_writes", b"has_counted_writes", "has_new_keys", b"has_new_keys", "input", b"input", "input_ms", b"input_ms", "input_ref", b"input_ref", "is_hold_released", b"is_hold_released", "is_replaced", b"is_replaced", "is_volatile", b"is_volatile", "keys_lost_at_ms", b"keys_lost_at_ms", "may_overwrite", b"may_overwrite", "may_repeat", b"may_repeat", "may_share", b"may_share", "open_intents", b"open_intents", "origin", b"origin", "position", b"position", "position_ref", b"position_ref", "primary_lost_at_ms", b"primary_lost_at_ms", "process", b"process", "protected", b"protected", "reconciled_keys", b"reconciled_keys", "requests", b"requests", "restored_at_ms", b"restored_at_ms", "rules", b"rules", "sequence", b"sequence", "set_aside_from", b"set_aside_from", "signals", b"signals", "skipped", b"skipped", "submitted_at_ms", b"submitted_at_ms", "token", b"token", "trace", b"trace", "version", b"version", "versions_lost_at_ms", b"versions_lost_at_ms", "waits_for_targets", b"waits_for_targets", "workload", b"workload", "writes_exclusively", b"writes_exclusively"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 
-from molecule.component.contract import StepContext
+from molecule.component.contract import Receipt, StepContext
 from molecule.component.http.http_response import Answer
 from molecule.config import Limits
 from molecule.definition.process.model import StepNode
@@ -61,6 +61,8 @@ class RequestOutcomes:
         self._received: dict[str, list[str]] = {}
         """The input of each step that has not completed."""
         self._selected: dict[str, Counter[int]] = {}
+        self._receipts: dict[str, tuple[list[int], list[int]]] = {}
+        """For each write, the accepted and the skipped records of each request."""
         self._answers: dict[int, Answer] = {}
         self._lines: dict[int, dict[str, list[str]]] = {}
         self.results: list[Document] = []
@@ -99,7 +101,18 @@ class RequestOutcomes:
         chosen = self._selected.get(step.path) or Counter[int]()
         selected = received if step.when is None else [chosen[n] for n in range(self._count)]
         self._steps[step.path] = step
-        self._counts.append(list(zip(received, output, empty, selected, strict=True)))
+        receipts = self._receipts.get(step.path) or ([0] * self._count,) * 2
+        self._counts.append(list(map(StepCounts, received, output, empty, selected, *receipts)))
+
+    def records_written(self, path: str, requests: Sequence[int], receipt: Receipt) -> None:
+        """Count a write for the request of each record. Raises `Fenced` if that is unclear."""
+        count = len(requests)
+        left_out = range(count) if receipt.skipped == count else receipt.skipped_at
+        if (receipt.accepted, receipt.skipped) != (count - len(left_out), len(left_out)):
+            raise Fenced
+        accepted, skipped = self._receipts.setdefault(path, ([0] * self._count, [0] * self._count))
+        for at, number in enumerate(requests):
+            (skipped if at in left_out else accepted)[number] += 1
 
     def step_ran(self, item: RunStep, *, has_output: bool) -> None:
         """Keep which documents a step has selected, and what it has responded or logged."""
@@ -140,10 +153,10 @@ class RequestOutcomes:
             self.failed.update(
                 n
                 for n, own in enumerate(each)
-                if n not in self._answers and any(one[2] for one in own)
+                if n not in self._answers and any(one.empty for one in own)
             )
         tallies, timelines = (
-            SharedTally(tally, list(self._steps), each, self.failed),
+            SharedTally(tally, list(self._steps), each),
             dict[Counts, c.EndAttempt](),
         )
         outcomes: list[Outcome | None] = [None] * self._count
@@ -153,8 +166,9 @@ class RequestOutcomes:
             # Most requests take the same way, and share the work of describing it.
             if counts not in timelines:
                 timelines[counts] = self._timeline(counts, notes)
-            end = c.EndAttempt(tally=tallies.of(number))
-            end.MergeFrom(timelines[counts])
+                timelines[counts].tally = tallies.pack(counts)
+            end = c.EndAttempt()
+            end.CopyFrom(timelines[counts])
             for step in end.steps if number in self._lines else ():
                 if lines := self._lines[number].get(step.step):
                     step.detail = sanitize("\n".join(lines))
@@ -185,7 +199,7 @@ class RequestOutcomes:
             dict(zip(self._steps, counts, strict=True)),
         )
         for note in {one.step: one for one in notes}.values():
-            received, output, _, selected = by_path[note.step]
+            received, output, _, selected, *_ = by_path[note.step]
             routes = bool(self._steps[note.step].paths)
             if selected:
                 end.steps.add(

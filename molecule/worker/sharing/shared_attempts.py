@@ -1,37 +1,44 @@
-"""Run the first attempts of a listener's executions together, if they are assigned together.
+"""Run the requests of a shared attempt together, and likewise first attempts that arrive together.
 
-Each execution keeps its own assignment, so a failover treats it like any other.
+Requests share an attempt if they can start when they are accepted. Those that have had to wait,
+as in a backlog, arrive with an attempt each.
 
-Invariant: every attempt that is added either has its end committed, or is started alone.
+Invariant: every order that is added either has its end committed, or is started alone. An order
+with other requests is never started alone, because they would wait for it.
 """
 
 import asyncio
+import contextlib
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Collection, Iterator
 from dataclasses import dataclass, field
-from typing import Final
 
 import structlog
 
 from molecule.model.codec import payload
 from molecule.model.errors import MoleculeError
-from molecule.model.runtime.shared_requests import GROUP_SIZE_MAX
+from molecule.model.runtime.execution_states import ExecutionState
+from molecule.model.runtime.scheduling_reasons import GROUP_ABANDONED, RUNS_ALONE
+from molecule.model.runtime.shared_requests import GROUP_SIZE_MAX, PAUSE_MS
+from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.attempts.runner import Services
 from molecule.worker.node_client.assignment_client import AssignmentClient
+from molecule.worker.node_client.kernel_lease import Fenced
 from molecule.worker.sharing.shared_runner import SharedRunner, may_share
 from molecule.worker.sharing.shared_writes import SharedWrites
 
 _log = structlog.get_logger()
 
-_PAUSE_S: Final = 5.0
-"""After a slow run was abandoned, a process's attempts start alone for this long."""
+
+type _Request = w.RunExecution | w.RunShared.Request
 
 
 @dataclass(slots=True)
 class _Group:
     orders: list[w.RunExecution] = field(default_factory=list)
     runner: SharedRunner | None = None
+    writes: SharedWrites | None = None
     deferred: list[w.ToWorker] = field(default_factory=list)
     """The node's later orders for these executions."""
 
@@ -55,10 +62,12 @@ class SharedAttempts:
 
     def add(self, order: w.RunExecution) -> bool:
         """Take an order that may join others, or return False if it must start alone."""
-        if not order.may_share or time.monotonic() < self._paused_until_s.get(order.process, 0):
+        is_paused = time.monotonic() < self._paused_until_s.get(order.process, 0)
+        if not order.requests and (is_paused or not order.may_share):
             return False
         # `$now()` is the time of acceptance, which the requests of one log entry share.
-        key = (order.version, order.environment, order.environment_digest, order.submitted_at_ms)
+        alike = (order.version, order.environment, order.environment_digest, order.submitted_at_ms)
+        key = (order.execution,) if order.requests else alike
         group = self._forming.get(key)
         if group is None or len(group.orders) == GROUP_SIZE_MAX:
             group = self._forming[key] = _Group()
@@ -97,55 +106,75 @@ class SharedAttempts:
     async def _run(self, key: tuple[object, ...], group: _Group) -> None:
         if self._forming.get(key) is group:
             del self._forming[key]
-        ended: set[str] = set()
-        try:
-            if len(group.orders) > 1 and not group.deferred:
-                ended = await self._run_together(group)
-        except Exception as error:  # noqa: BLE001  # error boundary: each attempt meets it alone
-            if not isinstance(error, MoleculeError):
-                _log.exception("shared_run_broken", process=group.orders[0].process)
+        first, ends = group.orders[0], dict[str, c.EndAttempt]()
+        with _error_boundary(first):
+            if first.may_share and not group.deferred:
+                ends = await self._run_together(group)
+        if first.requests:
+            # The end of the carrier releases the unfinished requests, so it comes last.
+            reason = RUNS_ALONE if ends else GROUP_ABANDONED
+            unfinished = c.EndAttempt(state=ExecutionState.PENDING.value, reason=reason)
+            ends[first.execution] = ends.pop(first.execution, unfinished)
+        ended: Collection[str] = ()
+        with _error_boundary(first):
+            ended = await self._commit(group, ends)
         for order in group.orders:
             del self._groups[order.execution]
-            if order.execution not in ended:
+            if order.execution not in ended and not order.requests:
                 order.may_repeat = group.runner is not None
                 self._start_alone(order)
         for message in group.deferred:
             self._handle(message)
 
-    async def _run_together(self, group: _Group) -> set[str]:
-        """Return the executions whose attempts have ended."""
+    async def _run_together(self, group: _Group) -> dict[str, c.EndAttempt]:
+        """Return the ends of the requests that have finished."""
         services = self._services
-        orders = [
-            one for one in group.orders if not services.metrics.is_traced(one.execution, one.trace)
+        each: list[tuple[w.RunExecution, _Request]] = [
+            (order, one)
+            for order in group.orders
+            for one in (order, *order.requests)
+            if not services.metrics.is_traced(one.execution, one.trace)
         ]
-        inputs = [payload.decode_documents(one.input) for one in orders]
-        if len(orders) < 2 or any(len(one) != 1 for one in inputs):
-            return set()
+        if len(each) < 2:
+            return {}
+        inputs = [payload.decode_documents(one.input) for _, one in each]
         common = w.RunExecution()
-        common.CopyFrom(orders[0])
+        common.CopyFrom(group.orders[0])
         common.trace = b""
         opened = services.packages.open(common.version, common.environment)
-        if not may_share(opened):
-            return set()
-        writes = SharedWrites(orders, services.calls)
+        if not may_share(opened) or any(len(one) != 1 for one in inputs):
+            return {}
+        group.writes = SharedWrites([order for order, _ in each], services.calls)
         documents = [document for (document,) in inputs]
-        group.runner = SharedRunner(common, services, opened.process, documents, writes)
+        group.runner = SharedRunner(common, services, opened.process, documents, group.writes)
         started_s, limit_ms = time.monotonic(), services.limits.speculative_run_ms_max
         outcomes = await group.runner.run_within(limit_ms)
         if not outcomes and (now_s := time.monotonic()) - started_s > limit_ms / 2_000:
-            self._paused_until_s[common.process] = now_s + _PAUSE_S
-        message, ended = w.FromWorker(), set[str]()
-        for number, (order, outcome) in enumerate(zip(orders, outcomes, strict=False)):
-            if outcome is not None:
-                end = outcome.end
-                end.execution, end.token = order.execution, order.token
-                writes.report(number, end)
-                message.word.commands.add(version=1).end_attempt.CopyFrom(end)
-                ended.add(order.execution)
-        if ended:
-            client = AssignmentClient(
-                services.calls, common.execution, common.token, services.limits
-            )
+            self._paused_until_s[common.process] = now_s + PAUSE_MS / 1_000
+        results = zip(each, outcomes, strict=False)
+        return {one.execution: outcome.end for (_, one), outcome in results if outcome is not None}
+
+    async def _commit(self, group: _Group, ends: dict[str, c.EndAttempt]) -> Collection[str]:
+        """End these requests in one log entry, and return them."""
+        first, message, services = group.orders[0], w.FromWorker(), self._services
+        tokens = {one.execution: one.token for one in group.orders}
+        for execution, end in ends.items():
+            end.execution, end.token = execution, tokens.get(execution, first.token)
+            if group.writes is not None:
+                group.writes.report(end)
+            message.word.commands.add(version=1).end_attempt.CopyFrom(end)
+        if ends:
+            client = AssignmentClient(services.calls, first.execution, first.token, services.limits)
             # An end can only be rejected as stale, and its execution then has another owner.
             await client.query(message)
-        return ended
+        return ends
+
+
+@contextlib.contextmanager
+def _error_boundary(order: w.RunExecution) -> Iterator[None]:
+    """Leave an error for each request to meet alone."""
+    try:
+        yield
+    except (Exception, Fenced) as error:  # noqa: BLE001  # error boundary
+        if not isinstance(error, (MoleculeError, Fenced)):
+            _log.exception("shared_run_broken", process=order.process)

@@ -138,7 +138,11 @@ class SharedRunner(ExecutionRunner):
         send = self._send
 
         async def send_once(item: PerformRequest, opened: OpenedProcess) -> Event:
+            path = item.step.path
+            requests = self._writes.sending.pop(path, ()) if self._writes else ()
             event = await send(item, opened)
+            if isinstance(event, RequestPerformed) and (receipt := event.reply.receipt):
+                self._outcomes.records_written(path, requests, receipt)
             # Each request has retries and waits of its own, which it uses when it runs alone.
             if not (isinstance(event, RequestPerformed) or _is_refusal(event)):
                 raise Fenced

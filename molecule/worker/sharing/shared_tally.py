@@ -1,78 +1,71 @@
 """Divide the counts of a shared run among its requests.
 
-Invariant: the balances of the finished requests add up to what the run has done for them.
+Invariant: each request gets the counts that it would have had alone.
 """
 
-from collections.abc import Container, Mapping, Sequence
+from collections.abc import Sequence
+from typing import NamedTuple
 
 import orjson
 
 from molecule.model.records import tally
 
-type StepCounts = tuple[int, int, int, int]
-"""A request's documents that entered a step, that left it, that had no output, and that its `when`
-selected.
-"""
+
+class StepCounts(NamedTuple):
+    """The documents of one request at one step."""
+
+    received: int
+    output: int
+    empty: int
+    """The documents that had no output."""
+    selected: int
+    """The documents that the step's `when` has selected."""
+    accepted: int
+    """The records that the target has written."""
+    skipped: int
+    """The records that the target has left out, for example as outdated."""
+
+
 type Counts = tuple[StepCounts, ...]
 
 
 class SharedTally:
-    """The packed tally of each request."""
+    """Packs the tally of each request."""
 
-    def __init__(
-        self, encoded: bytes, paths: Sequence[str], each: Sequence[Counts], failed: Container[int]
-    ) -> None:
+    def __init__(self, encoded: bytes, paths: Sequence[str], each: Sequence[Counts]) -> None:
         start, *steps = orjson.loads(encoded)
-        self._start, self._each = tally.Start(*start), each
+        self._start = tuple(tally.Start(*start)._replace(inputs=1, is_interrupted=0))
         self._steps = [
-            (paths.index(facts[0]), facts, totals) for facts, totals in steps if facts[0] in paths
+            (at := paths.index(facts[0]), facts, totals, sum([one[at].received for one in each]))
+            for facts, totals in steps
+            if facts[0] in paths
         ]
-        self._packed: dict[Counts, bytes] = {}
-        # A database does not say which rows it has left out, so one request counts them all.
-        is_mixed = any(
-            0 < totals.get(name, 0) < totals["done"]
-            for _, _, totals in self._steps
-            for name in ("accepted", "skipped")
-            if "done" in totals
-        )
-        self._pooled = [at for at in range(len(each)) if at not in failed] if is_mixed else []
 
-    def of(self, number: int) -> bytes:
-        """Return the tally of a finished request."""
-        if self._pooled:
-            return self._pack([self._each[at] for at in self._pooled if number == self._pooled[0]])
-        counts = self._each[number]
-        if counts not in self._packed:
-            self._packed[counts] = self._pack([counts])
-        return self._packed[counts]
-
-    def _pack(self, requests: Sequence[Counts]) -> bytes:
+    def pack(self, counts: Counts) -> bytes:
+        """Return the tally of a request with these counts."""
         lines = []
-        for at, facts, totals in self._steps if requests else ():
-            received, output, empty, _ = map(sum, zip(*(one[at] for one in requests), strict=True))
-            known = _known_counts(totals, received, output) | {"empty": empty}
+        for at, facts, totals, everyone in self._steps:
+            known, received = _known_counts(counts[at]), counts[at].received
             # Any other count describes the input, such as a field that every document lacks.
-            everyone = sum(one[at][0] for one in self._each)
             own = {
                 name: known.get(name, received * (total >= everyone))
                 for name, total in totals.items()
             }
             if own := {name: count for name, count in own.items() if count}:
                 lines.append([facts, own])
-        start = self._start._replace(inputs=len(requests), is_interrupted=0)
-        return tally.pack(orjson.dumps([tuple(start), *lines]))
+        return tally.pack(orjson.dumps([self._start, *lines]))
 
 
-def _known_counts(totals: Mapping[str, int], received: int, output: int) -> dict[str, int]:
-    done, skipped = totals.get("done", 1), totals.get("skipped", 0)
-    confirmed = (totals.get("accepted", 0) + skipped) * received // done
-    skipped = skipped * received // done
+def _known_counts(step: StepCounts) -> dict[str, int]:
     return {
-        **dict.fromkeys(("received", "done", "sent"), received),
-        "accepted": confirmed - skipped,
-        "skipped": skipped,
-        "produced": output,
-        "removed": max(received - output, 0),
-        "added": max(output - received, 0),
+        "received": step.received,
+        "done": step.received,
+        "sent": step.accepted + step.skipped,
+        "accepted": step.accepted,
+        "skipped": step.skipped,
+        "produced": step.output,
+        "empty": step.empty,
+        "removed": max(step.received - step.output, 0),
+        "added": max(step.output - step.received, 0),
         "rejected": 0,
     }

@@ -1,10 +1,12 @@
-"""Keep the write log of a shared run, in which each request has a claim and an entry of its own."""
+"""Keep the write log of a shared run, in which each attempt has one claim for all its requests."""
 
+import asyncio
 import base64
+from collections import defaultdict
 from collections.abc import Collection, Sequence
-from typing import Final, override
+from typing import Final, NamedTuple, override
 
-from molecule.model.records.write_claims import GRANTED, split_digests
+from molecule.model.records.write_claims import BUSY, GRANTED, split_digests
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.wire.v1.write_log_pb2 import (
@@ -18,58 +20,111 @@ from molecule.worker.node_client.kernel_lease import Fenced
 from molecule.worker.sharing.document_ids import id_alone, request_of
 from molecule.worker.write_order import write_entries
 from molecule.worker.write_order.log_client import NewerEntries, WriteLogClient
+from molecule.worker.write_order.write_entries import Author, Records
 
-_NUMBER: Final = 1
-"""The number of an attempt's first claim. A request that then runs alone takes its claim over."""
+_PAUSES_S: Final = (0.005, 0.015, 0.04)
+"""An earlier group usually ends within these. A slow write must not hold up the other requests."""
+
+
+class _Write(NamedTuple):
+    """The records that one step has first sent for the requests of one attempt."""
+
+    order: w.RunExecution
+    author: Author
+    records: Records
+    entry: WriteEntry
 
 
 class SharedWrites(WriteLogClient):
-    """Replaces the client of one attempt. Any conflict or newer write abandons the run."""
+    """Replaces the client of one attempt. Any newer write of a record abandons the run."""
 
-    def __init__(self, orders: Sequence[w.RunExecution], calls: NodeCalls) -> None:
-        self._orders, self._calls = orders, calls
+    def __init__(self, owners: Sequence[w.RunExecution], calls: NodeCalls) -> None:
+        """`owners` has the attempt of each request."""
+        self._owners, self._calls = owners, calls
         self.is_exclusive = False
-        self._entries: dict[int, WriteEntry] = {}
-        self._requests: dict[bytes, int] = {}
-        """The request of each record."""
+        self._writes: dict[str, list[_Write]] = defaultdict(list)
+        self._digests: dict[int, bytes] = {}
+        """The record of each request."""
+        self._outcomes: dict[bytes, WriteEntry.Outcome.ValueType] = {}
+        self.sending: dict[str, list[int]] = {}
+        """The request of each record that a step is about to send."""
 
-    def report(self, number: int, end: c.EndAttempt) -> None:
-        """Add a request's write, if it had one, to the end of its attempt."""
-        if (entry := self._entries.get(number)) is None:
-            return
-        if self._orders[number].writes_exclusively:
-            end.writes.unclaimed.append(entry)
-        else:
-            end.writes.ended.add(number=_NUMBER, outcome=entry.outcome)
+    def report(self, end: c.EndAttempt) -> None:
+        """Add the writes of an attempt's requests to its end."""
+        for _, author, records, entry in self._writes.get(end.execution, ()):
+            by_outcome = defaultdict[WriteEntry.Outcome.ValueType, list[int]](list)
+            for at, digest in enumerate(records.digests):
+                by_outcome[self._outcomes.get(digest, WriteEntry.UNKNOWN)].append(at)
+            entry.outcome = next(iter(by_outcome)) if len(by_outcome) == 1 else WriteEntry.REFUSED
+            if entry.number:
+                end.writes.ended.add(number=entry.number, outcome=entry.outcome)
+            else:
+                end.writes.unclaimed.append(entry)
+            for outcome, indexes in by_outcome.items():
+                if outcome != entry.outcome:
+                    end.writes.unclaimed.append(write_entries.encode(author, records, indexes))
+                    end.writes.unclaimed[-1].outcome = outcome
 
     @override
     async def claim(
         self, entry: WriteEntry, versions: Sequence[RecordVersion], *, wants_own_input: bool
     ) -> NewerEntries:
-        author, records = write_entries.decode(entry)
-        records.digests = split_digests(entry.records)
-        numbers = list(map(request_of, records.documents))
-        if versions or not len(set(numbers)) == len(set(records.digests)) == len(numbers):
+        if versions:
             raise Fenced
-        records.documents = list(map(id_alone, records.documents))
+        step, numbers, writes = self._list(entry, is_claimed=True)
         word = w.Word()
-        for at, (number, digest) in enumerate(zip(numbers, records.digests, strict=True)):
-            if self._requests.setdefault(digest, number) != number:
-                raise Fenced
-            if known := self._entries.get(number):
-                if known.records != digest:
-                    raise Fenced
-                continue
-            own = self._entries[number] = write_entries.encode(author, records, (at,))
-            own.number, own.is_shared = _NUMBER, records.fields[at] is None
-            if not (order := self._orders[number]).writes_exclusively:
+        for order, _, _, own in writes:
+            if own.number:
                 claim = ClaimWrites(execution=order.execution, token=order.token, claim=own)
                 word.commands.add(version=1, claim_writes=claim)
         if word.commands:
-            answer = await self._calls.call(w.FromWorker(word=word))
-            if not (answer.done and all(map(_is_uncontested, answer.outcomes))):
-                raise Fenced
+            await self._commit_claims(word)
+        self.sending[step] = numbers
         return NewerEntries()
+
+    async def _commit_claims(self, claims: w.Word) -> None:
+        answer = await self._calls.call(w.FromWorker(word=claims))
+        for pause_s in _PAUSES_S:
+            if any(one.answer == BUSY for one in answer.outcomes):
+                await asyncio.sleep(pause_s)
+                answer = await self._calls.call(w.FromWorker(word=claims))
+        if not (answer.done and all(map(_is_uncontested, answer.outcomes))):
+            raise Fenced
+
+    @override
+    def start_unclaimed(self, entry: WriteEntry) -> None:
+        """List the records of a process whose writes may overlap."""
+        step, numbers, _ = self._list(entry, is_claimed=False)
+        self.sending[step] = numbers
+
+    def _list(self, entry: WriteEntry, *, is_claimed: bool) -> tuple[str, list[int], list[_Write]]:
+        """Return an entry's step, the request of each record, and the writes that are new."""
+        author, records = write_entries.decode(entry)
+        records.digests = split_digests(entry.records)
+        numbers = list(map(request_of, records.documents))
+        records.documents = list(map(id_alone, records.documents))
+        new = defaultdict[str, list[int]](list)
+        for at, (number, digest) in enumerate(zip(numbers, records.digests, strict=True)):
+            if number not in self._digests:
+                new[self._owners[number].execution].append(at)
+            if self._digests.setdefault(number, digest) != digest:
+                raise Fenced
+        # Each request has one record, which no other request has.
+        if len(set(numbers)) < len(numbers) or len(set(self._digests.values())) < len(
+            self._digests
+        ):
+            raise Fenced
+        writes = []
+        for name, indexes in new.items():
+            order, own = self._owners[numbers[indexes[0]]], records.take(indexes)
+            write = _Write(order, author, own, write_entries.encode(author, own))
+            write.entry.is_shared = entry.is_shared
+            self._writes[name].append(write)
+            writes.append(write)
+            if is_claimed and not order.writes_exclusively:
+                # A request that continues its attempt alone takes over the claim with number 1.
+                write.entry.number = len(self._writes[name])
+        return author.step, numbers, writes
 
     @override
     def end(
@@ -78,12 +133,7 @@ class SharedWrites(WriteLogClient):
         outcome: WriteEntry.Outcome.ValueType,
         written: Collection[bytes] = (),
     ) -> None:
-        for digest in split_digests(entry.records):
-            self._entries[self._requests[digest]].outcome = outcome
-
-    @override
-    def start_unclaimed(self, entry: WriteEntry) -> None:
-        """Do nothing, because this is a part of a claimed request."""
+        self._outcomes.update(dict.fromkeys(split_digests(entry.records), outcome))
 
     @override
     def release_held(self) -> None:

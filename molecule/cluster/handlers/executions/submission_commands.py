@@ -35,6 +35,7 @@ from molecule.cluster.rules.scheduling import (
     placement,
     quotas,
     run_queues,
+    shared_attempts,
 )
 from molecule.cluster.rules.write_order import record_queues, returned_files, writers
 from molecule.cluster.state.cluster_state import ClusterState, DeploymentName, Group, Version
@@ -173,8 +174,14 @@ def submit_execution(
         repairs.on_accepted(state, execution, command, changes)
     if is_outdated:
         _cancel_replaced(state, execution, changes, replaced_by=newer)
+    elif command.shares_attempt and (
+        carrier := shared_attempts.carrier_for(state, execution, changes)
+    ):
+        transitions.share_attempt(state, execution, carrier, changes)
     elif node is not None:
         transitions.assign(state, execution, node, changes, facts={"reason": "hint"})
+        if command.shares_attempt:
+            shared_attempts.offer(state, execution, changes)
     outcome_facts = {"execution": execution.id, "state": str(execution.state)}
     return Applied(execution.token, outcome_facts)
 

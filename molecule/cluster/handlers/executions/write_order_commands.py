@@ -1,6 +1,7 @@
 """Handle the claim that precedes a write whose records other work may concern."""
 
 import base64
+from itertools import product, starmap
 from typing import Final
 
 from molecule.cluster.rules.executions import fencing
@@ -77,10 +78,10 @@ def _is_locked(
     for name, other in log.writers.items():
         if name == execution.id:
             continue
-        if other.is_exclusive and may_share_records(
-            execution.record_label, state.executions[name].record_label
-        ):
-            return True
+        if other.is_exclusive:
+            labels = (writers.labels_of(state, one) for one in (execution, state.executions[name]))
+            if any(starmap(may_share_records, product(*labels))):
+                return True
         for held in other.claims.values():
             if held.is_shared and claim.is_shared:
                 continue

@@ -117,6 +117,23 @@ def is_exclusive(state: ClusterState, execution: Execution) -> bool:
     return writer is not None and writer.is_exclusive
 
 
+def covers(state: ClusterState, carrier: Execution, request: Execution) -> bool:
+    """Return whether an attempt may also write the records of a new request."""
+    if bool(carrier.record_label) != bool(request.record_label):
+        return False
+    if not is_exclusive(state, carrier):
+        return True
+    name = (carrier.environment, carrier.process)
+    is_only_group = state.shares[name].open == len(state.shared_attempts.get(carrier.id, ())) + 2
+    return is_only_group or is_uncontested(state, state.write_logs[name], request)
+
+
+def labels_of(state: ClusterState, execution: Execution) -> list[str]:
+    """Return the record labels of all requests in an attempt."""
+    others = state.shared_attempts.get(execution.id, {}).values()
+    return [one.record_label for one in (execution, *others)]
+
+
 def is_uncontested(state: ClusterState, log: WriteLog, execution: Execution) -> bool:
     """Return whether no failure is open, and all work on the same records waits behind this one."""
     if log.open_failures and state.time_ms < log.failed_at_ms + pages.KEPT_MS:

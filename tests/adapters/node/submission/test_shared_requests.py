@@ -3,10 +3,12 @@
 import asyncio
 import contextlib
 import sqlite3
+from collections import Counter
 
 import pytest
 
 from molecule.cluster.rules.write_order import pages
+from molecule.model.records.write_claims import split_digests
 from molecule.wire.v1 import worker_pb2 as w
 from tests.fakes.sharing_node import sharing_node
 from tests.generated.operator.targets import repository
@@ -18,10 +20,11 @@ SAVE = {"id": "save", "type": "sql.upsert", "connection": "db", "table": "t", "m
 FIND = {"id": "find", "type": "sql.query", "connection": "db", "parameters": {"id": "id"}}
 FIND |= {"statement": "SELECT total FROM t WHERE id = :id"}
 RESPOND = {"id": "reply", "type": "respond"}
+both_ways = pytest.mark.parametrize("shop", ["one attempt", "own attempts"], indirect=True)
 
 
 @pytest.fixture
-async def shop(tmp_path):
+async def shop(tmp_path, request):
     with contextlib.closing(sqlite3.connect(tmp_path / "shop.db", autocommit=True)) as database:
         database.execute(
             "CREATE TABLE t (id INTEGER PRIMARY KEY, total INTEGER CHECK (total >= 0))"
@@ -37,6 +40,8 @@ async def shop(tmp_path):
 
             node.deploy, node.rows = deploy, lambda: dict(database.execute("SELECT * FROM t"))
             node.sql = database.execute
+            if getattr(request, "param", "") == "own attempts":
+                node.give_own_attempts()
             yield node
 
 
@@ -44,15 +49,17 @@ def orders(*totals):
     return [{"id": id_, "total": total} for id_, total in enumerate(totals, 1)]
 
 
+@both_ways
 async def test_only_the_refused_request_runs_alone_and_fails(shop):
     await shop.deploy(ROW, SAVE)
     results = await shop.post_all(orders(5, -1, 7))
-    assert [one.execution for one in await shop.run_assigned()] == [results[1].execution]
+    assert await shop.run_assigned() == [results[1].execution]
     await shop.settle()
     states = [(await shop.read("execution", one.execution))["state"] for one in results]
     assert (states, shop.rows()) == (["COMPLETED", "FAILED", "COMPLETED"], {1: 5, 3: 7})
 
 
+@both_ways
 async def test_a_later_request_for_the_same_record_waits_for_its_turn(shop):
     await shop.deploy(ROW, SAVE)
     await shop.post_all([*orders(5, 6), {"id": 1, "total": 9}])
@@ -61,23 +68,80 @@ async def test_a_later_request_for_the_same_record_waits_for_its_turn(shop):
     assert shop.rows() == {1: 9, 2: 6}
 
 
-@pytest.mark.parametrize("has_open_failure", [False, True])
-async def test_the_write_log_gets_the_entries_of_requests_that_run_alone(shop, has_open_failure):
+async def test_a_group_takes_one_slot_and_its_first_request_can_fail_alone(shop):
     await shop.deploy(ROW, SAVE)
-    if has_open_failure:  # Each request then claims its record.
+    first, *others = await shop.post_all(orders(-1, 6, 7))
+    assert list(shop.node.state.nodes["n1"].held) == [first.execution]
+    assert await shop.run_assigned() == [first.execution]
+    await shop.settle()
+    views = [await shop.read("execution", one.execution) for one in (first, *others)]
+    assert [(one["state"], one["attempts"]) for one in views] == [
+        ("FAILED", 1),
+        ("COMPLETED", 1),
+        ("COMPLETED", 1),
+    ]
+    assert shop.rows() == {2: 6, 3: 7}
+
+
+@both_ways
+@pytest.mark.parametrize("has_open_failure", [False, True])
+async def test_the_write_log_gets_the_records_that_were_written(shop, has_open_failure):
+    def written():
+        log = pages.search(
+            shop.node.state,
+            ("dev", "job"),
+            range(1, 0, -1),
+            since=(0, 0),
+            records=[],
+            is_wanted=bool,
+        )
+        done = (one for one in log.entries if one.outcome == one.WRITTEN)
+        return Counter(digest for one in done for digest in split_digests(one.records))
+
+    await shop.deploy(ROW, SAVE)
+    if has_open_failure:  # The records are then claimed.
         await shop.post_all(orders(-1))
         await shop.settle()
-    together = await shop.post_all(orders(5, 6, 7))
-    assert await shop.run_assigned() == []
-    alone = await shop.post_all(orders(5, 6, 7))
+    await shop.post_all(orders(5, -1, 7, 8))
+    assert len(await shop.run_assigned()) == 1
     await shop.settle()
-    log = pages.search(
-        shop.node.state, ("dev", "job"), range(1, 0, -1), since=(0, 0), records=[], is_wanted=bool
-    )
-    logged = {one.origin: (one.records, one.details, one.outcome) for one in log.entries}
-    assert [logged[one.execution] for one in together] == [logged[one.execution] for one in alone]
+    together = written()
+    for one in orders(5, -1, 7, 8):
+        await shop.post_all([one])
+        await shop.settle()
+    assert list(together.values()) == [1, 1, 1]
+    assert written() == together + together
 
 
+@both_ways
+async def test_each_request_has_its_own_balance_if_some_find_nothing_to_delete(shop):
+    shop.sql("INSERT INTO t VALUES (2, 0), (3, 0)")
+    await shop.deploy(SAVE | {"type": "sql.delete"})
+    results = await shop.post_all([{"id": id_} for id_ in (1, 2, 3, 4)])
+    await shop.run_assigned()
+    await shop.settle()
+    totals = [(await shop.read("balance", one.execution))["totals"] for one in results]
+    assert [(one["read"], one["delivered"], one["filtered"]) for one in totals] == [
+        (1, 0, 1),
+        (1, 1, 0),
+        (1, 1, 0),
+        (1, 0, 1),
+    ]
+
+
+@both_ways
+async def test_each_request_has_its_own_balance_if_the_database_cannot_name_late_rows(shop):
+    shop.sql("INSERT INTO t VALUES (2, 9)")
+    await shop.deploy(ROW, SAVE | {"source_version": "total"})
+    results = await shop.post_all(orders(5, 6, 7))
+    await shop.run_assigned()
+    await shop.settle()
+    totals = [(await shop.read("balance", one.execution))["totals"] for one in results]
+    assert [(one["delivered"], one["filtered"]) for one in totals] == [(1, 0), (0, 1), (1, 0)]
+    assert shop.rows() == {1: 5, 2: 9, 3: 7}
+
+
+@both_ways
 async def test_a_repair_does_not_undo_a_newer_shared_write(shop):
     await shop.deploy(ROW, SAVE)
     await shop.post_all(orders(-1))
@@ -91,6 +155,7 @@ async def test_a_repair_does_not_undo_a_newer_shared_write(shop):
     assert shop.rows() == {1: 5, 2: 6, 3: 7}
 
 
+@both_ways
 async def test_rows_that_could_satisfy_each_others_foreign_keys_run_alone(shop):
     shop.sql("CREATE TABLE tree (id INTEGER PRIMARY KEY, total INTEGER REFERENCES tree)")
     await shop.deploy(ROW, SAVE | {"table": "tree"})
@@ -111,16 +176,17 @@ async def test_a_view_is_read_for_each_request_alone(shop, source, is_shared):
     assert {one.state for one in await posting} == {"COMPLETED"}
 
 
+@both_ways
 async def test_a_stop_ends_the_group_before_its_write(shop):
     await shop.deploy(ROW, SAVE)
     await shop.post_all(orders(5, 6, 7))
 
     def stop(attempts, assigned):
-        order = w.StopExecution(execution=assigned[1].execution, token=assigned[1].token)
+        order = w.StopExecution(execution=assigned[-1].execution, token=assigned[-1].token)
         assert attempts.defers(w.ToWorker(stop=order))
 
-    *alone, last = await shop.run_assigned(stop)
-    assert (len(alone), last.stop.execution, shop.rows()) == (3, alone[1].execution, {})
+    assert (len(await shop.run_assigned(stop)), shop.rows()) == (3, {})
+    assert [one.WhichOneof("kind") for one in shop.deferred] == ["stop"]
 
 
 @pytest.mark.parametrize(

@@ -169,6 +169,15 @@ def ends(out: AgentOutbox) -> list[tuple[str, int, str]]:
     return [(end.execution, end.token, end.state) for end in result]
 
 
+def test_the_stop_of_a_request_is_acknowledged_only_after_the_attempt_that_it_shares() -> None:
+    agent = an_agent()
+    agent.worker_ready("w1", now_us=1)
+    agent.handle_leader_message(a_run("e1"), now_us=2)
+    assert ends(agent.handle_leader_message(last_word("e2"), now_us=3)) == []
+    agent.assignment_ended("e1", 1, now_us=4)
+    assert ends(agent.handle_leader_message(last_word("e2"), now_us=5)) == [("e2", 1, "PENDING")]
+
+
 def test_an_execution_with_key_waiters_is_held_until_its_final_acknowledgement() -> None:
     agent = an_agent()
     agent.worker_ready("w1", now_us=1)

@@ -33,7 +33,7 @@ async def test_a_signal_is_kept_and_given_to_the_next_owner(node: OneNode) -> No
     execution = node.state.executions[ExecutionId("e1")]
     run = assignment_messages.run_message(
         node.state,
-        await node.store.payloads(assignment_messages.required_payloads(execution)),
+        await node.store.payloads(assignment_messages.required_payloads(node.state, execution)),
         execution,
     )
     (arrived,) = run.signals
@@ -48,7 +48,7 @@ async def test_a_large_payload_lies_in_the_document_store(node: OneNode) -> None
     execution = node.state.executions[ExecutionId("e1")]
     run = assignment_messages.run_message(
         node.state,
-        await node.store.payloads(assignment_messages.required_payloads(execution)),
+        await node.store.payloads(assignment_messages.required_payloads(node.state, execution)),
         execution,
     )
     content = await node.payloads.get(Digest(run.signals[0].payload.stored.digest))
