@@ -83,7 +83,7 @@ class SharingNode(WorkingNode):
         await self._send_packages(w.ToWorker(run=orders[0]))
         async with asyncio.TaskGroup() as group:
             attempts = SharedAttempts(self._services(orders[0]), group, id, handled.append)
-            assert all([attempts.add(order) for order in orders])
+            assert all(map(attempts.add, orders))
             await asyncio.sleep(0)
             during(attempts, orders)
         self.deferred = handled
