@@ -178,6 +178,8 @@ class FailedRecord:
     """The location of the cause: any of `file`, `file_line` and `column`."""
     fields: Mapping[str, Any] | None = field(default=None, kw_only=True, compare=False)
     """For a record that cannot be parsed, the fields that were readable, for its business keys."""
+    cells: Mapping[str, Any] | None = field(default=None, kw_only=True, compare=False)
+    """For a table's row that cannot be parsed, all its cells by header, for a correction."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -25,11 +25,11 @@ class RecordBlock:
     def __iter__(self) -> Iterator[FailedRecord]:
         yield self.first
         if self.others:
-            for position, value, message, details, fields in payload.unpack(
+            for position, value, message, details, fields, cells in payload.unpack(
                 zlib.decompress(self.others)
             ):
                 yield FailedRecord(
-                    position, value, self.first.code, message, details, fields=fields
+                    position, value, self.first.code, message, details, fields=fields, cells=cells
                 )
 
 
@@ -47,7 +47,7 @@ class FailedRecordList(Collection[FailedRecord]):
         is_full = len(recent) == _BLOCK_RECORDS or self._recent_bytes >= _BLOCK_BYTES
         if recent and (is_full or record.code != recent[0].code):
             fields = [
-                (one.position, one.value, one.message, one.details, one.fields)
+                (one.position, one.value, one.message, one.details, one.fields, one.cells)
                 for one in recent[1:]
             ]
             content = zlib.compress(payload.pack(fields), 1)

@@ -86,6 +86,8 @@ class BadRecord:
     """The value that `$trigger` would have had for this record."""
     fields: Mapping[str, str] | None = None
     """The fields that were readable, by which erasure recognises the record."""
+    cells: Mapping[str, Any] | None = None
+    """For a table's row, all its cells by header, for a correction."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -412,7 +412,7 @@ def _place_inputs(run: Run) -> None:
     set_aside_rows.on_start(run)
     source_checks.keep_watched_rows(run, documents)
     if inputs.has_batches:
-        progress.of(run)
+        progress.of(run).read = inputs.count
     if run.facts.begins_at:
         start_at_step.start(run, documents)
         if run.variables is not None:

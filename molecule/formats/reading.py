@@ -389,7 +389,9 @@ def failed_record(
     details = {fact: str(one) for fact, one in record_facts(record, file).items() if one}
     location = f"{file}:{record.place}" if file else record.location
     message = f"{location}: {record.reason}"
-    return FailedRecord(position, value, BAD_RECORD, message, details, fields=record.fields)
+    return FailedRecord(
+        position, value, BAD_RECORD, message, details, fields=record.fields, cells=record.cells
+    )
 
 
 def record_facts(record: BadRecord, file: str) -> dict[str, Any]:

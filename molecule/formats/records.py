@@ -222,6 +222,8 @@ class BadRecord(_Numbered):
     """The name of the archive member that holds the record, if the input is an archive."""
     fields: dict[str, str] | None = field(default=None, kw_only=True, compare=False, repr=False)
     """The fields of a delimited row by their position in the header, which may be the wrong one."""
+    cells: dict[str, Any] | None = field(default=None, kw_only=True, compare=False, repr=False)
+    """The whole row of a table for an operator to correct; see `corrected_rows.py`."""
     mismatch: dict[str, Any] | None = field(default=None, kw_only=True, compare=False, repr=False)
     """The `schema`, `path`, `value` and `expected` of a record that does not fit its schema."""
 

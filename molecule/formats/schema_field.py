@@ -5,6 +5,7 @@ from typing import Any, Final, Protocol, runtime_checkable
 from molecule.component.config import Config
 from molecule.component.spec import Field
 from molecule.formats.layouts import Layout, XmlLayout, read_layout
+from molecule.formats.records import ReadOptions
 from molecule.formats.schemas.json_schema import Schema
 from molecule.model.types.shapes import UNKNOWN, Shape
 
@@ -39,6 +40,14 @@ class ReadsRecords(Protocol):
 def record_schema_of(component: object) -> Schema | None:
     """Return the schema to which a component converts each record that it reads."""
     return component.record_schema if isinstance(component, ReadsRecords) else None
+
+
+@runtime_checkable
+class ParsesRows(Protocol):
+    """A reader or trigger that sets aside the rows which it cannot parse."""
+
+    row_options: ReadOptions | None
+    """The format, layout and schema with which a corrected row is read."""
 
 
 def record_shape(format_: str, layout: Any, schema: Schema | None) -> Shape:

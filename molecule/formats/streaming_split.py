@@ -20,6 +20,7 @@ from molecule.formats.records import (
 )
 from molecule.formats.resumable_reading import ChunksFrom, Mark, ResumableRecords
 from molecule.model.document import Document, Stored
+from molecule.model.encoding.rejected_row_cells import CELLS_PROPERTY
 from molecule.model.naming.ids import DocumentId
 from molecule.model.runtime.failures import error_details
 from molecule.model.types import typed_objects
@@ -142,5 +143,6 @@ class PartReader:
     def _bad_part(self, record: BadRecord) -> BadPart:
         raw = self._document.child(record_key(record), record.content)
         raw = Document(raw.id, raw.value, "application/octet-stream", raw.properties)
+        raw = raw.with_properties({CELLS_PROPERTY: record.cells}) if record.cells else raw
         details = error_details.from_facts(record_facts(record, self.name))
         return BadPart(raw, f"{self.name}:{record.place}: {record.reason}", details, record.fields)

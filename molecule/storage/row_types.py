@@ -218,6 +218,19 @@ class HistoryQuery:
 
 
 @dataclass(frozen=True, slots=True)
+class UnreadRows:
+    """The dead letters that a trigger has stored for a group, between two log indexes."""
+
+    group: str
+    first: int
+    last: int
+
+    def include(self, row: DeadLetterRow) -> bool:
+        """Return whether a dead letter is one of them."""
+        return row.execution == self.group and self.first <= row.log_index <= self.last
+
+
+@dataclass(frozen=True, slots=True)
 class DeadLetterQuery:
     """A filter for dead letters. None matches anything; `to_ms` is exclusive."""
 
@@ -231,6 +244,8 @@ class DeadLetterQuery:
     within: frozenset[str] | None = None
     """Match only these processes, each written as `ENVIRONMENT/PROCESS`."""
     oldest_first: bool = False
+    unread: UnreadRows | None = None
+    """Further dead letters that count as those of `execution`."""
 
 
 @dataclass(frozen=True, slots=True)

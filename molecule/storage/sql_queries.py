@@ -251,8 +251,12 @@ def dead_letters(
     conditions = [condition for condition, value in wanted.items() if value is not None]
     values: list[Any] = [value for value in wanted.values() if value is not None]
     if query.execution is not None:
-        conditions.append("execution IN (?, ?)")
+        owner = "execution IN (?, ?)"
         values.extend(cipher.stored_forms(query.execution))
+        if (unread := query.unread) is not None:
+            owner = f"({owner} OR ({owner} AND log_index BETWEEN ? AND ?))"
+            values.extend((*cipher.stored_forms(unread.group), unread.first, unread.last))
+        conditions.append(owner)
     follows, order = (">", "ASC") if query.oldest_first else ("<", "DESC")
     if cursor:
         conditions.append(f"(log_index, position) {follows} (?, ?)")
@@ -284,7 +288,7 @@ def matches_dead_letter_query(row: DeadLetterRow, query: DeadLetterQuery, cursor
     wanted = (
         (query.process, row.process),
         (query.environment, row.environment),
-        (query.execution, row.execution),
+        (None if query.unread and query.unread.include(row) else query.execution, row.execution),
         (query.error_class, row.error_class),
         (None if is_mixed else query.error_code, row.error_code),
     )

@@ -98,7 +98,19 @@ def shift_of(dead_letter: Mapping[str, Any]) -> int | None:
     match, documents = _POSITION.fullmatch(dead_letter["document"]), dead_letter["documents"]
     if match is None or not documents:
         return 0
-    return unread_rows.shift_of(documents[0].get("properties") or {}, match[1], int(match[2]))
+    properties = documents[0].get("properties") or {}
+    match properties.get("trigger"):
+        case {"record": int(number), "line": _} if match[1] is None:  # A row of a watched file.
+            return number - int(match[2])
+    return unread_rows.shift_of(properties, match[1], int(match[2]))
+
+
+def source_id(document: str, shift: int | None) -> str:
+    """Return a document's id as it would be if its reader had parsed every row."""
+    if (match := _POSITION.fullmatch(document)) is None:
+        return document
+    parent = f"{match[1].removesuffix(_UNREAD_SUFFIX)}." if match[1] else ""
+    return f"{parent}{int(match[2]) + (shift or 0)}"
 
 
 def _log_position(dead_letter: str) -> list[int]:

@@ -4,13 +4,15 @@ import gzip
 import heapq
 import io
 import weakref
+from base64 import b64decode
 from codecs import BOM_UTF8
 from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
 from itertools import islice
 from operator import itemgetter
 from typing import Any, Final
 
-from molecule.api.http.record_numbers import RecordNumbers, shift_of
+from molecule.api.http.record_numbers import RecordNumbers, shift_of, source_id
 from molecule.formats.delimited.layout import CsvLayout
 from molecule.formats.delimited.writing import format_csv
 from molecule.model.codec import lossless_json
@@ -43,7 +45,7 @@ class RejectedRowsFile:
         for one in dead_letters:
             self._numbers.add(one)
             origin = one["document"], shift_of(one)
-            entries += [(_source_order(one), origin, record) for record in _records(one)]
+            entries += [(_source_order(one, origin[1]), origin, record) for record in _records(one)]
         entries.sort(key=itemgetter(0))
         first_uses = self._first_uses
         for order, _, record in entries:
@@ -119,13 +121,24 @@ def _records(dead_letter: Mapping[str, Any]) -> list[dict[str, Any]]:
             "error_code": dead_letter["error_code"],
             "reason": dead_letter["error"],
             "dead_letter": dead_letter["id"],
-            "row": document.get("value"),
+            "row": _row(document, is_unread=dead_letter["error_code"] == "bad_record"),
         }
         for document in dead_letter["documents"] or [{}]
     ]
 
 
-def _source_order(dead_letter: Mapping[str, Any]) -> _Order:
+def _row(document: Mapping[str, Any], *, is_unread: bool) -> Any:
+    """Return a document's value. That of an unreadable row is its cells, or else its text."""
+    match document:
+        case {"properties": {"cells": dict(cells)}} if is_unread:
+            return cells
+        case {"value": {"$bytes": str(encoded)}} if is_unread:
+            with suppress(ValueError):
+                return b64decode(encoded).decode().rstrip("\r\n")
+    return document.get("value")
+
+
+def _source_order(dead_letter: Mapping[str, Any], shift: int | None) -> _Order:
     """Order ids by their numbers: a shorter number is smaller."""
-    parts = f"{dead_letter['document']}..{dead_letter['id']}".split(".")
+    parts = f"{source_id(dead_letter['document'], shift)}..{dead_letter['id']}".split(".")
     return [[len(part), part] for part in parts]

@@ -26,7 +26,8 @@ def fetch(cluster: ClusterClient, execution: str) -> "RowCounts | None":
 def describe_counts(progress: "RowCounts") -> str:
     """Format the totals, such as `200,000 read, 1,500 written, 3 rejected`."""
     read, written, rejected = progress["read"], progress["written"], progress["rejected"]
-    return f"{read:,} read, {written:,} written, {rejected:,} rejected"
+    left_out = f"{count:,} left out, " if (count := progress.get("left_out")) else ""
+    return f"{read:,} read, {written:,} written, {left_out}{rejected:,} rejected"
 
 
 def describe_pace(progress: "RowCounts") -> str:

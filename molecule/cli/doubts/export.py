@@ -19,7 +19,15 @@ from molecule.client import routes
 
 View = Mapping[str, Any]
 
-_COLUMNS: Final = ("execution", "process", "step", "idempotency_key", "effect_key", "sent_after")
+_COLUMNS: Final = (
+    "execution",
+    "process",
+    "step",
+    "record",
+    "idempotency_key",
+    "effect_key",
+    "sent_after",
+)
 _PAGE_SIZE: Final = 50
 """Small, because each execution can have a thousand doubts."""
 
@@ -103,6 +111,7 @@ def _row(execution: View, doubt: View) -> dict[str, str]:
         "check_after": output.format_timestamp(doubt["answer_not_before_ms"]),
         "has_verify": "yes" if doubt["verifiable"] else "no",
         "execution": execution["id"],
+        "record": doubt.get("record", ""),
         "doubt": identify(execution, doubt),
     }
 

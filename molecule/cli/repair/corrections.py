@@ -70,7 +70,9 @@ def _open_corrections(
 
 
 def _execution_of(cluster: ClusterClient, sheet: Sheet) -> str:
-    names = (row["dead_letter"].strip(" '").replace(",", ".") for row in sheet.rows.values())
+    # The dead letter of a trigger names no execution.
+    rows = (row for row in sheet.rows.values() if row.get("step") != "trigger")
+    names = (row["dead_letter"].strip(" '").replace(",", ".") for row in rows)
     # The longest ID is the least likely to have lost trailing zeros.
     name = max((one for one in names if re.fullmatch(r"\d+\.\d+(@\S+)?", one)), key=len, default="")
     try:

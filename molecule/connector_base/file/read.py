@@ -114,6 +114,7 @@ class BaseRead(CoreCapabilities):
         self._members = members_pattern(config)
         self._schema = schema_of(config)
         self._layout = read_layout(self._format, config.anything("layout"), self._schema)
+        self.row_options = ReadOptions(self._format, layout=self._layout, schema=self._schema)
         self.fails_alone = self._schema is not None
         if self._schema is not None:
             self.record_schema = record_schema(self._schema, self._layout)

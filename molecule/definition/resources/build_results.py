@@ -12,7 +12,6 @@ from molecule.component.http.listener_protocols import AdmittingTrigger, Listene
 from molecule.component.registry import Component
 from molecule.component.spec import ConnectorSpec, FieldKind
 from molecule.component.triggering import TRIGGER_PROPERTY, DefaultOrder, MessageSharing, Stamp
-from molecule.data.record_journal.journal import key_digest
 from molecule.definition.analysis.record_safety import (
     kept_turns,
     own_source,
@@ -367,14 +366,14 @@ class ProcessStamper:
             self.sharing,
         )
 
-    def readable_keys(self, record: Document, *, now_ms: int) -> bytes:
-        """Return the digests of those business keys that an unacceptable record still has."""
-        track, names, digests = self.options.track, self._names(record, now_ms), b""
+    def readable_keys(self, record: Document, *, now_ms: int) -> dict[str, str]:
+        """Return those business keys that a failed record still has."""
+        track, names, keys = self.options.track, self._names(record, now_ms), {}
         for name, expression in track.items.items() if track else ():
             with suppress(StepError):
                 if isinstance(value := expression.value(record, names), str | int | float):
-                    digests += key_digest(name, str(value))
-        return digests
+                    keys[name] = str(value)
+        return keys
 
     def _names(self, document: Document, now_ms: int) -> Names:
         return Names(

@@ -1,15 +1,15 @@
 """Name the record of a document by its business key, for lists, refusals and warnings."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 
-from molecule.definition.process.model import StepNode
+from molecule.definition.process.model import ProcessDefinition, StepNode
 from molecule.engine.accounting import business_keys
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.state.run_state import Run
 from molecule.expression.expression import Expression
 from molecule.model.document import Document
-from molecule.model.runtime.failures.error_details import RECORD_NAME
+from molecule.model.runtime.failures.error_details import RECORD_NAME, record_name
 
 
 def named(run: Run, node: StepNode, document: Document, failure: Failure) -> Failure:
@@ -22,14 +22,26 @@ def named(run: Run, node: StepNode, document: Document, failure: Failure) -> Fai
 def name_of(run: Run, node: StepNode, document: Document) -> str:
     """Return the first kind of key that a document has, such as `invoice 17`, or else ""."""
     for keys in _candidates(run, node, document) if document.fields else ():
-        parts = [
-            f"{name} {text}"
+        pairs = [
+            (name, text)
             for name, key in keys.items()
             for text in business_keys.keys_of(run, key, [document])[1]
         ]
-        if parts:
-            return ", ".join(parts)
+        if pairs:
+            return record_name(pairs)
     return ""
+
+
+def name_of_input(
+    definition: ProcessDefinition, record: Document, tracked: Mapping[str, str]
+) -> str:
+    """Name a record that has reached no step, by its `tracked` keys or else by a step's key."""
+    fields = record.fields or {}
+    by_field = (
+        [(name, str(fields[name])) for name in keys if isinstance(fields.get(name), str | int)]
+        for keys in _keys_of_steps(reversed(list(definition.all_steps())))
+    )
+    return record_name(tracked.items() or next(filter(None, by_field), ()))
 
 
 def _candidates(
@@ -44,7 +56,11 @@ def _candidates(
     if definition.progress.baselines and "change" in (document.fields or ()):
         yield {"key": "key"}
     # A step without a key, such as a POST, has the record that the other steps name.
-    for step in (node, *reversed(list(definition.all_steps()))):
+    yield from _keys_of_steps((node, *reversed(list(definition.all_steps()))))
+
+
+def _keys_of_steps(steps: Iterable[StepNode]) -> Iterator[Mapping[str, str]]:
+    for step in steps:
         yield {name: name for name in _key_fields(step)}
     yield {"id": "id"}  # The keys may all be in a dispatched process.
 

@@ -10,6 +10,7 @@ from molecule.engine.state.frames import Effects, Foreach, Paths, Running, Seque
 from molecule.engine.state.run_state import Run
 from molecule.formats.streaming_split import Parts
 from molecule.model.document import Document, count_documents
+from molecule.model.encoding.rejected_row_cells import CORRECTED_PROPERTY
 from molecule.model.records import field_counts
 from molecule.model.records.tally import Role
 
@@ -21,7 +22,9 @@ def on_start(run: Run, inputs: DocumentList) -> None:
     ledger = run.ledger
     ledger.inputs = inputs.count
     is_load = ledger.flow.is_load and ledger.inputs <= 1
-    ledger.mode = "redrive" if run.facts.begins_at else "load" if is_load else "records"
+    is_corrected = not is_load and any(CORRECTED_PROPERTY in x.properties for x in run.inputs[:1])
+    is_redrive = run.facts.begins_at or is_corrected
+    ledger.mode = "redrive" if is_redrive else "load" if is_load else "records"
     if ledger.journal is not None and run.facts.part_of is None:
         business_keys.record_input(run)
 

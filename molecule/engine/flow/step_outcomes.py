@@ -368,6 +368,9 @@ def dead_letter_records(
             later = " ".join(step.path for step in sequence.steps[sequence.index + 1 :])
             rejected = rejected.with_properties({LATER_STEPS_PROPERTY: later})
         failure = rejected_records.failure_of(record, node.path)
+        if block.count == 1:  # Naming the records of a compressed block would stall the worker.
+            readable = child.with_typed(dict(record.fields)) if record.fields else child
+            failure = record_names.named(run, node, readable, failure)
         run.dead_letter(rejected, failure, stood_at=stood_at, counts=counts, records=block)
         body_retries.on_dead_letter(sequence, child)
 
@@ -379,8 +382,9 @@ def dead_letter_streamed(run: Run, sequence: Sequence, parts: Parts, stood_at: s
     failure_accounting.on_bad_records(run, node, unread, Kind.REJECTED, code)
     if parts.bad:
         unread_records.on_unread(run, sequence)
-    for bad in parts.bad:
+    for bad, readable in zip(parts.bad, unread, strict=True):
         failure = Failure(ErrorClass.DATA, code, bad.reason, node.path, details=bad.details)
+        failure = record_names.named(run, node, readable, failure)
         run.dead_letter(bad.document, failure, stood_at=stood_at, counts=True)
         body_retries.on_dead_letter(sequence, bad.document)
         mark_lost(sequence, bad.document)

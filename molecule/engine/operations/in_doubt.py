@@ -38,7 +38,7 @@ from molecule.engine.state.run_state import Run
 from molecule.expression.expression import NOTHING
 from molecule.model.document import is_batch
 from molecule.model.errors import StepError
-from molecule.model.runtime.failures.error_details import RECORD_NAME
+from molecule.model.runtime.failures.error_details import RECORD_NAME, doubt_detail
 from molecule.model.types.typed_values import tagged
 
 
@@ -162,9 +162,13 @@ def leave_in_doubt(run: Run, frame: Effects, *, is_fresh: bool) -> bool:
 def with_record_names(run: Run, failure: Failure) -> Failure:
     """Name the records in doubt, because the answer `fail` may need no further attempt."""
     documents = ((one.node, one.sequence.documents[one.next]) for one in run.doubts)
-    names = (record_names.name_of(run, node, one) for node, one in documents if not is_batch(one))
-    text = "; ".join(filter(None, names))
-    return replace(failure, details={RECORD_NAME: text} if text else None)
+    names = {
+        doubt_detail(node.path, one.id): name
+        for node, one in documents
+        if not is_batch(one) and (name := record_names.name_of(run, node, one))
+    }
+    details = {**names, RECORD_NAME: "; ".join(names.values())}
+    return replace(failure, details=details if names else None)
 
 
 def may_detach(run: Run, frame: Effects | Paused, place: int) -> bool:

@@ -7,6 +7,7 @@ from molecule.component.contract import FailedRecord, Reply
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import FailedDocument
 from molecule.model.effect import ErrorClass
+from molecule.model.encoding.rejected_row_cells import CELLS_PROPERTY
 from molecule.model.naming.ids import DocumentId
 
 
@@ -36,4 +37,7 @@ def expand(failed: Iterable[FailedDocument]) -> Iterator[FailedDocument]:
         parent = replace(one.document, id=DocumentId(one.document.id.rpartition(".")[0]))
         for record in one.records:
             document = parent.child(record.position, record.value)
-            yield FailedDocument(document, failure_of(record, one.failure.step), one.stood_at)
+            if record.cells:
+                document = document.with_properties({CELLS_PROPERTY: dict(record.cells)})
+            failure = one.failure if one.count == 1 else failure_of(record, one.failure.step)
+            yield FailedDocument(document, failure, one.stood_at)

@@ -8,6 +8,7 @@ column's kind.
 import csv
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from functools import cache, partial
 from itertools import chain, dropwhile
@@ -36,6 +37,7 @@ from molecule.formats.records import (
 )
 from molecule.formats.text_input import NumberedLine
 from molecule.formats.totals_rows import ColumnSums
+from molecule.model.encoding.rejected_row_cells import under_headers
 from molecule.model.types.field_types import NO_TYPES, Family
 
 _BLOCK_SAMPLE_LINES_MIN: Final = 50
@@ -348,7 +350,19 @@ class _RecordBuilder:
                 )
         pairs = zip(self._table.names, map(str.strip, fields), strict=False)
         readable = {name: text for name, text in pairs if name and len(text) <= _KEY_LENGTH_MAX}
-        return BadRecord(number, line, reason, content, column, part=part, fields=readable)
+        cells = self._cells(fields) if len(content) <= self._options.record_bytes_max else None
+        return BadRecord(
+            number, line, reason, content, column, part=part, fields=readable, cells=cells
+        )
+
+    def _cells(self, fields: list[str]) -> dict[str, Any]:
+        """Return cells that can be parsed without knowing the file's other rows."""
+        is_trimmed, notation = self._table.dialect.trim, self._notation
+        cells = under_headers(self._table.names, [x.strip() if is_trimmed else x for x in fields])
+        for name in notation.kinds:
+            with suppress(UnreadableInput):  # A misplaced cell must not refuse the whole file.
+                cells[name] = notation.plain(name, cells[name])
+        return cells
 
     def _structure_problem(self, row: Row) -> str:
         _, content, fields, error = row

@@ -1,6 +1,7 @@
 import zipfile
 from collections import deque
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from itertools import chain, islice, pairwise
 from typing import Any, Final
@@ -44,6 +45,7 @@ from molecule.formats.records import (
     UnreadableInput,
 )
 from molecule.formats.totals_rows import ColumnSums
+from molecule.model.encoding.rejected_row_cells import under_headers
 
 _CORRUPTION_ERRORS: Final = (
     ArithmeticError, AssertionError, AttributeError, EOFError, LookupError, OSError, SyntaxError,
@@ -273,11 +275,23 @@ class SheetReader:
                 cell_reference = (
                     f"{self._title}!{import_openpyxl().utils.get_column_letter(at + 1)}{line}"
                 )
+                content = self._row_text(cells)
+                shown = self._cells(cells, columns) if len(content) < self._bytes_max else None
                 return BadRecord(
-                    number, line, str(error), self._row_text(cells), cell=cell_reference
+                    number, line, str(error), content, cell=cell_reference, cells=shown
                 )
         content = self._row_text(cells) if self._fields else b""
         return Record(number, line, fields, size, types=types, content=content)
+
+    def _cells(self, cells: Sequence[Any], columns: Mapping[int, str]) -> dict[str, Any]:
+        """Return the value of each valid cell, and the text of the others."""
+        values: list[Any] = ["" if cell.value is None else str(cell.value) for cell in cells]
+        for at, cell in enumerate(cells):
+            if at in columns:
+                with suppress(InvalidCell, UnreadableInput):
+                    values[at] = None if cell.value is None else self._value(cell, columns[at])
+        names = [columns.get(at, "") for at in range(max(columns, default=-1) + 1)]
+        return under_headers(names, values + [None] * (len(names) - len(values)))
 
     def _row_text(self, cells: Sequence[Any]) -> bytes:
         """Return a row with tabs between its cells, up to the size limit of a record."""

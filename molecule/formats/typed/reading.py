@@ -93,6 +93,7 @@ class RecordConformer:
             part=record.part,
             is_continued=record.is_continued,
             fields={k: text for k, text in texts.items() if len(text) <= _KEY_LENGTH_MAX} or None,
+            cells=dict(cells) or None,
             mismatch={key: error.facts[key] for key in ("schema", "path", "value", "expected")},
         )
 

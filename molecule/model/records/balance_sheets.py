@@ -60,9 +60,7 @@ class Sheet:
         """Add each posting the given number of times."""
         for posting, times in postings.items():
             if count := posting.set_aside:
-                lines: Lines = {
-                    one: {"read": count, "rejected": count} for one in (TOTAL, _TRIGGER)
-                }
+                lines = with_set_aside({}, count)
             else:
                 lines = lines_of(posting.packed_tally, posting.state, is_repeat=posting.is_repeat)
             for account, figures in lines.items():
@@ -86,6 +84,12 @@ def lines_of(packed_tally: bytes, state: str, *, is_repeat: bool) -> Lines:
         # Every voter does this in its flush, so one worker's bad report must not stop them all.
         return {TOTAL: {"executions": 1, "uncounted": 1}}
     return lines
+
+
+def with_set_aside(lines: Lines, count: int) -> Lines:
+    """Return the lines with `count` records that a trigger has rejected."""
+    added = Counter(read=count, rejected=count)
+    return {_TRIGGER: added, **lines, TOTAL: added + Counter(lines.get(TOTAL))} if count else lines
 
 
 def flatten(balances: Iterable[Mapping[str, Any]]) -> Iterator[dict[str, Any]]:

@@ -22,6 +22,8 @@ SYNC_RUNS: Final = "sync_runs"
 """The counts of a sync's accepted and failed writes, and of its inputs, which are no records."""
 REWRITTEN: Final = "rewritten"
 """The count of `skipped` records that an earlier execution has written and counted."""
+UNREAD: Final = "unread"
+"""The first step's count of the rows that the trigger has set aside, and posted to its day."""
 
 _WINDOW_BITS: Final = -11
 _DICTIONARY: Final = (
@@ -97,6 +99,12 @@ def counted_writes(tallies: Iterable[bytes]) -> Counter[str]:
             raw = Counter[str](counts)
             counted[facts[0]] += raw["accepted"] + raw["skipped"] - raw[REWRITTEN]
     return +counted
+
+
+def unread_rows(packed: bytes) -> int:
+    """Return the number of rows of the execution's file that its trigger could not read."""
+    steps = orjson.loads(unpack(packed))[1:] if packed else ()
+    return sum(counts.get(UNREAD, 0) for _, counts in steps)
 
 
 def has_left_out_all(packed: bytes) -> bool:

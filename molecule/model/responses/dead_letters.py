@@ -24,7 +24,7 @@ class DeadLetterHead(FromSite):
     document, and `step` is the step that failed, which may be nested in it.
 
     `state` is `open`, `redriven` (as the execution `redriven_as`) or `discarded`. `settled_by` is
-    the user who redrove or discarded it. `record` is the business key of an open one, if known.
+    the user who redrove or discarded it. `record` is the business key of its document, if known.
     """
 
     id: Metadata[str]

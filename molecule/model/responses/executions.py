@@ -48,7 +48,7 @@ class Doubt(TypedDict):
 
     `answer_not_before_ms` is the earliest time at which it can be resolved as not done.
     `occurrence` is present while the execution is IN_DOUBT, and changes whenever the effect may
-    have been sent again.
+    have been sent again. `record` is then the business key of its document, if known.
     """
 
     effect_key: EffectKey[str]
@@ -63,6 +63,7 @@ class Doubt(TypedDict):
     answer_not_before_ms: Metadata[int]
     resolution: Metadata[str]
     occurrence: NotRequired[Metadata[str]]
+    record: NotRequired[BusinessKey[str]]
 
 
 class Death(TypedDict):

@@ -156,7 +156,7 @@ class Activity(_Outcomes, Combined):
 
 
 class RowCounts(TypedDict):
-    """The rows of an execution's long lists. `rejected` counts its dead letters.
+    """The rows of an execution's long lists, as its balance counts them.
 
     Until the execution finishes, `step`, `done`, `total`, `rows_per_second` and `time_left_ms`
     describe the latest step that handled a long list. Afterwards, `step` is empty and
@@ -165,6 +165,7 @@ class RowCounts(TypedDict):
 
     read: Metadata[int]
     written: Metadata[int]
+    left_out: NotRequired[Metadata[int]]
     rejected: Metadata[int]
     step: Metadata[str]
     done: Metadata[int]

@@ -30,6 +30,7 @@ from molecule.node.operation_handlers import View, handles_read
 from molecule.node.queries import record_names
 from molecule.node.queries.executions import search as execution_search
 from molecule.node.queries.next_steps import NextSteps
+from molecule.node.queries.unread_rows import UnreadRowFinder
 from molecule.storage import sql_queries
 from molecule.storage.row_types import DeadLetterQuery, DeadLetterRow
 from molecule.storage.state_store import StateStore
@@ -55,12 +56,14 @@ class DeadLetterQueries:
         execution: Callable[[str, Mapping[str, str]], Awaitable[View]],
         page_size_max: int,
         next_steps: NextSteps,
+        unread_count: Callable[[str], Awaitable[int]],
     ) -> None:
         self._next_steps = next_steps
         self._state = state
         self._store = store
         self._payloads = payloads
         self._reader = DeadLetterReader(state, store, payloads)
+        self._unread = UnreadRowFinder(self._reader, unread_count)
         self._execution = execution
         self._page_size_max = page_size_max
 
@@ -78,8 +81,10 @@ class DeadLetterQueries:
         if wanted and wanted not in STATES:
             raise InvalidInput(f"state must be one of {', '.join(STATES)}, not {wanted!r}")
         store_query = replace(_store_query(query), within=visibility.deployments(self._state()))
+        executions: dict[str, View] = {}
+        if execution := await self._view(query.get("execution", ""), executions):
+            store_query = replace(store_query, unread=await self._unread.of_execution(execution))
         items: list[View] = []
-        key_matches: dict[str, bool] = {}
         cursor, rows_left = query.get("cursor", ""), _SCANNED_ROWS_MAX
         while True:
             # Fetch only as many rows as still fit, so that the store's cursor is also this page's
@@ -93,7 +98,7 @@ class DeadLetterQueries:
             for row in page.rows:
                 summary = self._summary(row)
                 is_wanted = wanted in ("", summary["state"])
-                if is_wanted and (not key or await self._has_key(row.execution, key, key_matches)):
+                if is_wanted and (not key or await self._has_key(row, key, executions)):
                     is_brief = "for_bulk" in query
                     items.append(summary if is_brief else await self._with_next_step(summary, row))
             cursor, rows_left = page.cursor, rows_left - limit
@@ -106,9 +111,8 @@ class DeadLetterQueries:
         execution, cursor = await self._execution(name, {}), query.get("cursor", "")
         if parent := execution.get("part_of"):
             raise InvalidInput(f"the dead letters of {name} belong to its parent; use {parent}")
-        page = await self._reader.page(
-            DeadLetterQuery(execution=name), cursor=cursor, limit=self._page_size_max
-        )
+        own = DeadLetterQuery(execution=name, unread=await self._unread.of_execution(execution))
+        page = await self._reader.page(own, cursor=cursor, limit=self._page_size_max)
         if execution["dead_letters"] and not (page.rows or cursor or page.cursor):
             raise Purged(f"the dead letters of {name} were purged")
         items: list[View] = []
@@ -160,10 +164,10 @@ class DeadLetterQueries:
         return documents
 
     async def _with_next_step(self, summary: dict[str, Any], row: DeadLetterRow) -> dict[str, Any]:
+        summary = {**summary, "record": record_names.of_dead_letter(row)}
         if summary["state"] != "open":
             return summary
-        next_step = await self._next_steps.of_dead_letter(row)
-        return {**summary, "record": record_names.of_dead_letter(row), "next_step": next_step}
+        return {**summary, "next_step": await self._next_steps.of_dead_letter(row)}
 
     def _summary(self, row: DeadLetterRow) -> dict[str, Any]:
         name = f"{row.log_index}.{row.position}"
@@ -183,16 +187,24 @@ class DeadLetterQueries:
             **_resolution_view(dead_letter_resolution.find_resolved(self._state(), name)),
         }
 
-    async def _has_key(self, execution: str, key: str, cache: dict[str, bool]) -> bool:
-        """Return whether `key` is the execution's concurrency key or one of its business keys."""
-        if execution not in cache:
+    async def _has_key(self, row: DeadLetterRow, key: str, executions: dict[str, View]) -> bool:
+        """Return whether `key` is a record's business key, or its execution's concurrency key."""
+        if error_details.has_key(record_names.of_dead_letter(row), key):
+            return True
+        view = await self._view(row.execution, executions)
+        track = view.get("track", {}) if record_names.shares_keys(row, view) else {}
+        inherited = error_details.record_name(track.items())
+        is_tracked = key in track.values() or error_details.has_key(inherited, key)
+        return is_tracked or key == view.get("concurrency_key")
+
+    async def _view(self, execution: str, cache: dict[str, View]) -> View:
+        """Return an execution, or an empty view if there is none."""
+        if execution and execution not in cache:
             try:
-                view = await self._execution(execution, {})
+                cache[execution] = await self._execution(execution, {})
             except NotFound:
-                view = {}
-            keys = (view.get("concurrency_key", ""), *view.get("track", {}).values())
-            cache[execution] = key in keys
-        return cache[execution]
+                cache[execution] = {}
+        return cache.get(execution, {})
 
 
 def _resolution_view(resolution: DeadLetterRecord | None) -> dict[str, Any]:

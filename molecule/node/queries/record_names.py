@@ -3,8 +3,10 @@
 Invariant: a name is stored only with its document, so it is purged and erased with that.
 """
 
+import re
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass
+from typing import Final
 
 from molecule.cluster.rules.executions import dead_letter_resolution
 from molecule.cluster.rules.executions.event_reruns import REDRIVE_KEY_PREFIX
@@ -14,11 +16,20 @@ from molecule.node.operation_handlers import View
 from molecule.node.queries.next_steps import NextSteps
 from molecule.storage.row_types import DeadLetterRow
 
+_LATER_INPUT: Final = re.compile(r"[1-9][0-9]*(?:$|[.~])")
+
 
 def of_dead_letter(row: DeadLetterRow) -> str:
     """Return the business key of a dead letter, or an empty string."""
     details = error_details.of_dead_letter(row.inline or b"", row.error_code)
     return details.get(error_details.RECORD_NAME, "")
+
+
+def shares_keys(row: DeadLetterRow, execution: View) -> bool:
+    """Return whether a dead letter is of the first input, whose business keys an execution has."""
+    is_redrive = (execution.get("idempotency_key") or "").startswith(REDRIVE_KEY_PREFIX)
+    is_later_input = _LATER_INPUT.match(row.document) is not None
+    return is_redrive or bool(execution.get("begins_at")) or not is_later_input
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,7 +55,7 @@ class RecordNames:
             return ""
         if row is not None and (record := of_dead_letter(row)):
             return record
-        keys = ", ".join(f"{key} {value}" for key, value in view.get("track", {}).items())
+        keys = error_details.record_name(view.get("track", {}).items())
         # A cancelled execution has no failed document. Derived keys are digests, and name nothing.
         if not keys and (key := view.get("concurrency_key") or "")[:1].isalnum():
             keys = f"key {key}"

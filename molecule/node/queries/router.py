@@ -102,7 +102,11 @@ class QueryRouter:
             leader=self._confirmed_leader,
         )
         explanations.slow_start = slow_start
+        balances = BalanceQueries(
+            state=state, store=store, execution=self.executions.get, now_ms=wall_ms
+        )
         self.dead_letters = DeadLetterQueries(
+            unread_count=balances.unread_rows,
             next_steps=next_steps,
             state=state,
             store=store,
@@ -113,9 +117,6 @@ class QueryRouter:
         self.record_names = RecordNames(self.executions.get, self.dead_letters.row, next_steps)
         self.approvals = ApprovalQueries(
             state=state, store=store, payloads=payloads, page_size_max=page_size_max
-        )
-        balances = BalanceQueries(
-            state=state, store=store, execution=self.executions.get, now_ms=wall_ms
         )
         rejections = Rejections(state, DeadLetterReader(state, store, payloads), page_size_max)
         owners = (
@@ -164,7 +165,12 @@ class QueryRouter:
             AlertQueries(state),
             TopicQueries(),
             InDoubtRequestQueries(store=store, payloads=payloads, execution=self.executions.get),
-            ProgressQueries(store=store, payloads=payloads, execution=self.executions.get),
+            ProgressQueries(
+                store=store,
+                payloads=payloads,
+                execution=self.executions.get,
+                balance=balances.of_execution,
+            ),
             EnvironmentQueries(state),
             *extra_owners,
         )

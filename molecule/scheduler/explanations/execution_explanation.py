@@ -346,6 +346,7 @@ def _explain_parked(view: Mapping[str, Any], events: Sequence[TimelineEvent]) ->
         # Omit the times from which the effect can be resolved. They are not part of the
         # decision, and they change when a leader adjusts the cluster time.
         facts = {name: fact for name, fact in doubt.items() if name not in _CHANGING_FACTS}
+        facts.pop("record", None)  # A business key has other permissions than these facts.
         if view["state"] == "IN_DOUBT":
             text += "; check the target, then resolve the effect"
             facts["commands"] = operator_advice.resolve_commands(view["id"], doubt)

@@ -151,6 +151,7 @@ class Split(CoreCapabilities, standard=True):
         if self._schema is not None:
             self.record_schema = record_schema(self._schema, self._layout)
             self.output_shape = self.record_schema.shape
+        self.row_options = self._options() if self._format else None
         self._from = config.texts("from")
         self._files = config.optional_text("files")
         self._max = config.integer("max")

@@ -2862,6 +2862,7 @@ class EvaluateDoor(_message.Message):
     IS_LISTENER_REQUEST_FIELD_NUMBER: _builtins.int
     OUTCOME_FIELD_NUMBER: _builtins.int
     DESCRIBES_REPAIR_FIELD_NUMBER: _builtins.int
+    FINDS_KEYS_FIELD_NUMBER: _builtins.int
     version: _builtins.str
     environment: _builtins.str
     environment_digest: _builtins.str
@@ -2872,13 +2873,15 @@ class EvaluateDoor(_message.Message):
     """The inputs are requests that the listener has yet to convert."""
     describes_repair: _builtins.bool
     """Instead of `inputs`: return the version's repair profile."""
+    finds_keys: _builtins.bool
+    """Return only the business keys that the input's failed record has."""
     @_builtins.property
     def inputs(self) -> _containers.RepeatedScalarFieldContainer[_builtins.bytes]:
         """Encoded documents, one list per submission."""
 
     @_builtins.property
     def beginning(self) -> Global___Beginning:
-        """Check `inputs` as corrected records that start at this step."""
+        """Read the input as a corrected record that starts at this step."""
 
     @_builtins.property
     def came(self) -> Global___CameRequest:
@@ -2912,10 +2915,11 @@ class EvaluateDoor(_message.Message):
         is_listener_request: _builtins.bool = ...,
         outcome: Global___ListenerOutcome | None = ...,
         describes_repair: _builtins.bool = ...,
+        finds_keys: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["beginning", b"beginning", "came", b"came", "new_keys", b"new_keys", "outcome", b"outcome", "resume", b"resume"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["beginning", b"beginning", "came", b"came", "credentials_version", b"credentials_version", "describes_repair", b"describes_repair", "environment", b"environment", "environment_digest", b"environment_digest", "inputs", b"inputs", "is_listener_request", b"is_listener_request", "new_keys", b"new_keys", "outcome", b"outcome", "process", b"process", "resume", b"resume", "version", b"version"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["beginning", b"beginning", "came", b"came", "credentials_version", b"credentials_version", "describes_repair", b"describes_repair", "environment", b"environment", "environment_digest", b"environment_digest", "finds_keys", b"finds_keys", "inputs", b"inputs", "is_listener_request", b"is_listener_request", "new_keys", b"new_keys", "outcome", b"outcome", "process", b"process", "resume", b"resume", "version", b"version"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -31,6 +31,7 @@ from molecule.engine.control import corrected_records, repair_profiles
 from molecule.engine.protocol.failures import escape_invalid
 from molecule.model import error_text
 from molecule.model.codec import payload
+from molecule.model.encoding import unmapped_rows
 from molecule.model.errors import (
     Finding,
     InvalidConfig,
@@ -306,10 +307,16 @@ async def _evaluate_admission(
         )
         return w.WorkerReply(description=orjson.dumps(profile))
     if request.HasField("beginning"):
-        for content in request.inputs:
-            (record,) = payload.decode_documents(content)
-            corrected_records.check(process.definition, request.beginning.begins_at, record)
-        return w.WorkerReply()
+        (record,) = payload.decode_documents(request.inputs[0])
+        record = corrected_records.read(process.definition, request.beginning.begins_at, record)
+        return w.WorkerReply(description=payload.encode_documents([record]))
+    if request.finds_keys:
+        (record,) = payload.decode_documents(request.inputs[0])
+        row = record if unmapped_rows.place_of(record) is None else unmapped_rows.row_of(record)
+        keys = process.stamper.readable_keys(row, now_ms=time.time_ns() // 1_000_000)
+        length_max = process.stamper.limits.track_value_length_max
+        track = {name: text for name, text in keys.items() if len(text) <= length_max}
+        return w.WorkerReply(stamps=[w.DoorStamp(track=track)])
     stamps: list[w.DoorStamp] = []
     for content in request.inputs:
         if stamps:

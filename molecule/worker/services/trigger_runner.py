@@ -13,6 +13,7 @@ import time
 from collections.abc import Awaitable, Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
+from itertools import starmap
 from typing import Any, Final
 
 import structlog
@@ -30,14 +31,18 @@ from molecule.component.triggering import (
     TriggerContext,
     TriggerSubmission,
 )
+from molecule.data.record_journal.journal import key_digest
 from molecule.definition import network_dependencies
+from molecule.definition.process.model import ProcessDefinition
 from molecule.definition.resources.build_results import ProcessStamper
+from molecule.engine.flow import record_names
 from molecule.engine.protocol.failures import escape_invalid, from_error
 from molecule.model import error_text, instants
 from molecule.model.codec import payload, shared_values
 from molecule.model.document import Document, DocumentRef, Stored
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding import trace_context
+from molecule.model.encoding.rejected_row_cells import CELLS_PROPERTY
 from molecule.model.errors import (
     InvalidConfig,
     LimitExceeded,
@@ -51,6 +56,8 @@ from molecule.model.errors import (
 from molecule.model.naming import queue_names
 from molecule.model.naming.ids import Digest
 from molecule.model.runtime.execution_states import ExecutionState
+from molecule.model.runtime.failures import error_details
+from molecule.model.runtime.failures.error_details import RECORD_NAME
 from molecule.model.types.typed_values import plain
 from molecule.telemetry import activity, logs
 from molecule.wire.v1 import commands_pb2 as c
@@ -92,6 +99,7 @@ class TriggerRunner(TriggerContext):
     client: Any
     stamper: Stamper
     _process_stamper: ProcessStamper | None = None
+    _definition: ProcessDefinition
     _has_external_source = True
     _polls_queue = False
     _repeats_keys = _takes_tags = False
@@ -196,6 +204,7 @@ class TriggerRunner(TriggerContext):
                 per = "batch" if is_batched else "message"
                 self._predecessor_query = queue_names.PREDECESSOR_QUERY_PREFIX + per
             self.stamper = self._process_stamper = stamper
+            self._definition = opened.process.definition
             self._polls_queue = node.capabilities.polls_cluster_queue
             self._has_external_source = not (self._polls_queue or node.capabilities.is_schedule)
             self.tables = opened.process.tables
@@ -631,6 +640,8 @@ class TriggerRunner(TriggerContext):
         properties: dict[str, Any] = {"place": bad.place}
         if bad.fields:
             properties["fields"] = bad.fields
+        if bad.cells:
+            properties[CELLS_PROPERTY] = bad.cells
         if bad.facts is not None:
             properties[TRIGGER_PROPERTY] = bad.facts
             if "line" in bad.facts:  # A redrive must tell this line's file from later ones.
@@ -639,10 +650,14 @@ class TriggerRunner(TriggerContext):
         content, bytes_max = payload.encode_documents([document]), self._limits.document_bytes_max
         if len(content) > bytes_max and isinstance(bad.content, bytes):
             # A record that cannot be stored whole must not block the records after it.
-            content = payload.encode_documents([document.with_typed(bad.content[: bytes_max // 2])])
+            start = document.with_properties({}, without=(CELLS_PROPERTY,))
+            content = payload.encode_documents([start.with_typed(bad.content[: bytes_max // 2])])
         keys, record = b"", document.with_typed(dict(bad.fields)) if bad.fields else document
         if self._process_stamper is not None:
-            keys = self._process_stamper.readable_keys(record, now_ms=self.now_ms())
+            tracked = self._process_stamper.readable_keys(record, now_ms=self.now_ms())
+            keys = b"".join(starmap(key_digest, tracked.items()))
+            if name := record_names.name_of_input(self._definition, record, tracked):
+                content = error_details.attach(content, {RECORD_NAME: name}, escape_invalid)
         return c.DeadLetter(
             keys=keys,
             document=bad.id,

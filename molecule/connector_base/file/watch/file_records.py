@@ -119,7 +119,7 @@ class FileProgress:
         location = f"{self.content.source.display_name}:{record.place}"
         self.add_dead_letter(record.number, location, record.reason, record.content)
         facts = _record_facts(self.trigger, self.content.source.display_name, record)
-        self.bad[-1] = replace(self.bad[-1], facts=facts, fields=record.fields)
+        self.bad[-1] = replace(self.bad[-1], facts=facts, fields=record.fields, cells=record.cells)
 
     def add_dead_letter(self, number: int, location: str, reason: str, content: Any) -> None:
         """Add the content found at `location` to the pending dead letters."""

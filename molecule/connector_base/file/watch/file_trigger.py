@@ -239,6 +239,9 @@ class FileTrigger(CoreCapabilities, ABC):
         if self._schema is not None:
             self.record_schema = record_schema(self._schema, self._layout)
             self.output_shape = self.record_schema.shape
+        self.row_options = records.ReadOptions(
+            self._format, layout=self._layout, schema=self._schema
+        )
         self._per_document = config.text("per") == "document"
         self._if_duplicate = config.text("if_duplicate")
         self._if_same_name = config.optional_text("if_same_name")

@@ -134,7 +134,7 @@ class WholeFile:
 
     def _add_bad(self, record: BadRecord) -> None:
         if len(self._bad) == _BAD_RECORDS_PER_COMMAND or self._bad_bytes >= _BAD_BYTES_PER_COMMAND:
-            content = payload.encode_value(list(map(asdict, self._bad)))
+            content = payload.encode_value(list(map(asdict, self._bad)), in_order=True)
             self._earlier_bad.append(self._write(content))
             self._bad, self._bad_bytes = [], 0
         self._bad.append(record)

@@ -19,7 +19,7 @@ from molecule.expression.names import Names
 from molecule.formats.reported_rows import UNREAD_PROPERTY
 from molecule.model.document import Document
 from molecule.model.errors import StepError
-from molecule.model.records import field_counts
+from molecule.model.records import field_counts, tally
 
 _UNKNOWN: Final = ("",)
 
@@ -40,6 +40,7 @@ def on_start(run: Run) -> None:
             "them; correct their dead letters, and repair them"
         )
         run.ledger.count(definition.steps[0].path, field_counts.mistake_name(text, ""))
+        run.ledger.count(definition.steps[0].path, tally.UNREAD, count)
 
 
 def on_unread(run: Run, read: StepNode) -> None:

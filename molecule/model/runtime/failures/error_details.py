@@ -4,7 +4,8 @@ A component gives them as keyword arguments of its `StepError`. They are stored 
 execution's documents, and are encrypted and purged with them.
 """
 
-from collections.abc import Callable, Mapping
+import hashlib
+from collections.abc import Callable, Iterable, Mapping
 from typing import Any, Final
 
 import orjson
@@ -30,6 +31,23 @@ DOUBT_SAMPLE_NAME: Final = "/doubt"
 FIELD: Final = "error_details"
 """The field that holds the details in the encoded document of a dead letter."""
 _LENGTH_MAX: Final = 200
+
+
+def record_name(keys: Iterable[tuple[str, str]]) -> str:
+    """Return the `RECORD_NAME` for the names and values of a record's keys."""
+    return ", ".join(f"{name} {value}" for name, value in keys)
+
+
+def has_key(record: str, text: str) -> bool:
+    """Return whether a search text is a record's name, one of its keys, or the value of one."""
+    keys = record.split(", ")
+    values = (one.partition(" ")[2] for one in (record, *keys))
+    return text in values or text.replace(": ", " ") in (record, *keys)
+
+
+def doubt_detail(step: str, document: str) -> str:
+    """Return the detail of the doubt sample that names one record. An ID may contain its key."""
+    return hashlib.sha256(f"{step} {document}".encode()).hexdigest()[:16]
 
 
 def from_facts(facts: Mapping[str, object]) -> Details | None:

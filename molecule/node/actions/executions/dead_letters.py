@@ -128,7 +128,6 @@ class DeadLetterActions:
             subject, plan = await self._plan(
                 planning, row, await self._content(row, fields), fields
             )
-            await planning.commands.check_record(subject, plan)
         except MoleculeError as error:
             if not error.definite or error.retryable:
                 raise
@@ -156,11 +155,14 @@ class DeadLetterActions:
         reference = await planning.commands.reference(row)
         if refused := dead_letter_resolution.check_resolvable(self._state(), reference):
             raise rejections.rejection_error(refused, letter=name, execution=row.execution)
-        subject, plan = await planning.dead_letter(
-            row, content, request, fields.get("version") or ""
-        )
+        version = fields.get("version") or ""
+        subject, plan = await planning.dead_letter(row, content, request, version)
         if problem := continuations.start_problem(subject.case.profile, letter_of(row), request):
             raise InvalidInput(problem)
+        if letter_of(row).is_unreadable and plan.way is Way.REDRIVE:
+            # The record's keys may differ once its cells have their types.
+            content = await planning.commands.read_corrected(subject, plan)
+            subject, plan = await planning.dead_letter(row, content, request, version)
         if plan.way is not Way.REDRIVE:
             raise refusal(f"dead letter {name} cannot be redriven", plan, _OTHER_WAYS)
         return subject, plan

@@ -15,12 +15,14 @@ from molecule.model.codec import payload
 from molecule.model.errors import Conflict, InvalidInput
 from molecule.model.operations.dead_letters import RedriveArguments
 from molecule.model.runtime.execution_states import ExecutionState
+from molecule.model.runtime.versions.version_traits import TRACKS
 from molecule.node.actions.repair import inputs
 from molecule.node.actions.repair.cases import CaseReader, Subject
 from molecule.node.actions.repair.source_reads import SourceReads
 from molecule.node.actions.repair.sources import RepairSources, letter_id, owner_of
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.operation_handlers import View
+from molecule.node.queries import record_names
 from molecule.node.replication import protobuf_conversion
 from molecule.node.submission import large_inputs
 from molecule.node.submission.submitter import Submitter, new_execution_id
@@ -115,16 +117,27 @@ class RepairCommands:
             ),
         )
 
-    async def check_record(self, subject: Subject, plan: Plan) -> None:
-        """Raise `InvalidInput` if a corrected record still does not fit its reader's schema."""
-        if subject.case.letter is not None and subject.case.letter.is_unreadable:
-            start = w.Beginning(begins_at=plan.begins_at)
-            question = w.EvaluateDoor(beginning=start, inputs=[subject.content])
-            await self._sources.evaluate(subject.owner, subject.version.id, question)
+    async def read_corrected(self, subject: Subject, plan: Plan) -> bytes:
+        """Return a corrected record as its reader outputs it, or raise `InvalidInput`."""
+        start = w.Beginning(begins_at=plan.begins_at)
+        question = w.EvaluateDoor(beginning=start, inputs=[subject.content])
+        reply = await self._sources.evaluate(subject.owner, subject.version.id, question)
+        return reply.description
+
+    async def _own_keys(self, subject: Subject, view: View) -> dict[str, str]:
+        """Return the business keys of a dead letter's record, which may be any row of a load."""
+        row = subject.letter
+        inherited = view["track"] if row is None or record_names.shares_keys(row, view) else {}
+        traits = subject.version.traits
+        tracked = {one.removeprefix(TRACKS) for one in traits if one.startswith(TRACKS)}
+        if tracked <= inherited.keys():
+            return dict(inherited)
+        question = w.EvaluateDoor(finds_keys=True, inputs=[subject.content])
+        (own,) = (await self._sources.evaluate(subject.owner, subject.version.id, question)).stamps
+        return {**own.track, **inherited}
 
     async def fill_redrive(self, command: c.SubmitExecution, subject: Subject, plan: Plan) -> None:
         """Add the version, the keys, the starting step and the document to a redrive's command."""
-        await self.check_record(subject, plan)
         content, view = subject.content, subject.view
         command.version, (command.environment, command.process) = subject.version.id, subject.owner
         command.begins_at = plan.begins_at
@@ -142,7 +155,7 @@ class RepairCommands:
         else:
             command.origin, command.concurrency_key = view["origin"], view["concurrency_key"]
             command.priority = view["priority"]
-            command.track.update(view["track"])
+            command.track.update(await self._own_keys(subject, view))
             command.came_at_ms = LONG_AGO_MS if view.get("assume") else 0
             command.repair.CopyFrom(await self._repair(subject, plan))
         self._set_flags(command.repair, subject, plan)

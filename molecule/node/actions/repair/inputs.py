@@ -16,6 +16,7 @@ from molecule.model.codec import lossless_json, payload
 from molecule.model.document import Stored
 from molecule.model.effect import RENEWAL_PROPERTY, REWRITE_MARK
 from molecule.model.encoding import unmapped_rows
+from molecule.model.encoding.rejected_row_cells import CELLS_PROPERTY
 from molecule.model.errors import InvalidInput, WrongState
 from molecule.model.naming.ids import DocumentId
 from molecule.node.actions.repair.sources import letter_id, letter_of
@@ -53,7 +54,9 @@ def _as_trigger_input(name: str, row: DeadLetterRow, content: bytes) -> bytes:
             f"({row.error}). Fix the record at its source or the trigger's settings, deliver "
             "the file or message again, then discard the dead letter"
         )
-    return payload.encode_documents([replace(documents[0], properties={TRIGGER_PROPERTY: facts})])
+    own = documents[0].properties
+    kept = {name: own[name] for name in (TRIGGER_PROPERTY, CELLS_PROPERTY) if name in own}
+    return payload.encode_documents([replace(documents[0], properties=kept)])
 
 
 def edit_input(content: bytes, edits: Mapping[str, Any], *, execution: str) -> bytes:

@@ -18,6 +18,7 @@ from molecule.data.rows.row_batches import Rows
 from molecule.model.codec import lossless_json, payload
 from molecule.model.document import Batch, Document, DocumentRef, Stored
 from molecule.model.encoding import unmapped_rows
+from molecule.model.encoding.rejected_row_cells import CELLS_PROPERTY
 from molecule.model.naming.ids import Digest
 from molecule.model.runtime.failures import error_details
 from molecule.model.types.typed_objects import tagged_like
@@ -31,7 +32,7 @@ GONE: Final = object()
 Fetch = Callable[[Digest], bytes]
 _Entry = dict[str, Any]
 _NEXT_ENTRY: Final = re.compile(r"\s*[\[,]\s*(?=\{)")
-_OWNING: Final = ("$parent", "fields", unmapped_rows.VALUE_PROPERTY)
+_OWNING: Final = ("$parent", "fields", CELLS_PROPERTY, unmapped_rows.VALUE_PROPERTY)
 """The properties that identify a piece of a record, an unreadable row and a mapped document."""
 _VARIABLES: Final = "$variables"
 _QUOTES_MAX: Final = 200

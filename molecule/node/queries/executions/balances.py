@@ -44,14 +44,26 @@ class BalanceQueries:
     async def of_execution(self, name: str, _query: Mapping[str, str]) -> View:
         """Return the balance of one execution."""
         view = await self._execution(name, {})
-        state, packed = view["state"], b""
-        if live := self._state().executions.get(ExecutionId(name)):
-            state, packed = live.state, live.progress.tally if live.progress else b""
-        elif ended := await self._store.history_one(name):
-            state, packed = ended.state, b64decode(orjson.loads(ended.body).get(tally.FIELD, ""))
-        lines = balance_sheets.lines_of(packed, state, is_repeat=view["origin"] != name)
+        state, packed = await self._tally(name) or (view["state"], b"")
+        is_repeat = view["origin"] != name
+        lines = balance_sheets.lines_of(packed, state, is_repeat=is_repeat)
+        if not is_repeat:
+            lines = balance_sheets.with_set_aside(lines, tally.unread_rows(packed))
         balance = _view(view["environment"], view["process"], lines)
         return {"execution": name, "state": str(state), **balance}
+
+    async def unread_rows(self, name: str) -> int:
+        """Return the number of rows of an execution's file that its trigger could not read."""
+        _, packed = await self._tally(name) or ("", b"")
+        return tally.unread_rows(packed)
+
+    async def _tally(self, name: str) -> tuple[str, bytes] | None:
+        """Return an execution's state and its packed tally."""
+        if live := self._state().executions.get(ExecutionId(name)):
+            return live.state, live.progress.tally if live.progress else b""
+        if ended := await self._store.history_one(name):
+            return ended.state, b64decode(orjson.loads(ended.body).get(tally.FIELD, ""))
+        return None
 
     async def has_left_out_all(self, name: str) -> bool:
         """Return whether a finished execution has left out its records instead of writing any."""

@@ -29,7 +29,9 @@ class ProgressQueries:
         store: StateStore,
         payloads: PayloadStore,
         execution: Callable[[str, Mapping[str, str]], Awaitable[View]],
+        balance: Callable[[str, Mapping[str, str]], Awaitable[View]],
     ) -> None:
+        self._balance = balance
         self._store, self._payloads, self._execution = store, payloads, execution
 
     @handles_read(GET_PROGRESS)
@@ -40,6 +42,8 @@ class ProgressQueries:
         else:
             load = await read_checkpointed(self._store, self._payloads, name)
         rows = None if load is None else rows_view(load, execution)
+        if rows is not None:
+            rows = _with_balance(rows, await self._balance(name, {}))
         return {"execution": name, "state": execution["state"], "progress": rows}
 
     async def _final_counts(self, name: str) -> LoadProgress | None:
@@ -83,6 +87,7 @@ def rows_view(load: LoadProgress, execution: View) -> View:
     return {
         "read": read,
         "written": written,
+        "left_out": 0,
         "rejected": execution["dead_letters"],
         "step": load.step,
         "done": load.done,
@@ -90,6 +95,21 @@ def rows_view(load: LoadProgress, execution: View) -> View:
         "total_is_estimate": load.is_reading,
         "rows_per_second": None if rate is None else round(rate, 1),
         "time_left_ms": round(left / rate * 1000) if is_running and rate and left > 0 else None,
+    }
+
+
+def _with_balance(rows: View, balance: View) -> View:
+    """Return the counts of the balance, which lags behind a read that is still in progress."""
+    totals = balance["totals"]
+    if totals["uncounted"]:
+        return rows
+    read = totals["read"] + totals["redriven"]
+    return {
+        **rows,
+        "read": read if balance["state"] in TERMINAL else max(read, rows["read"]),
+        "written": totals["delivered"] if balance["state"] in TERMINAL else rows["written"],
+        "left_out": totals["filtered"],
+        "rejected": max(totals["rejected"], rows["rejected"]),
     }
 
 

@@ -17,6 +17,9 @@ from molecule.model.errors import InvalidInput, NotFound, Purged
 from molecule.model.naming import execution_ids, part_ids
 from molecule.model.naming.ids import ExecutionId, IdempotencyKey
 from molecule.model.operations.executions import GET_EXECUTION, GET_TIMELINE, LIST_EXECUTIONS
+from molecule.model.runtime import document_samples
+from molecule.model.runtime.execution_states import ExecutionState
+from molecule.model.runtime.failures import error_details
 from molecule.model.runtime.retention_classes import RetentionClass, document_class
 from molecule.node.access import visibility
 from molecule.node.access.payloads.payload_guard import READ_PAYLOADS
@@ -52,7 +55,9 @@ class ExecutionQueries:
         search = execution_search.parse_search(criteria, page_size_max=self._page_size_max)
         search = await self.retries.resolve(replace(search, within=visibility.deployments(state)))
         if text := query.get("q", "").strip():
-            search = replace(search, text=TextSearch(text, readable_processes(state)))
+            readable = readable_processes(state)
+            by_keys = await self._by_printed_keys(search, text, readable)
+            search = by_keys or replace(search, text=TextSearch(text, readable))
         search = await journal_matches.resolve(state, self._store, search)
         if sort and not search.key:
             cursor = query.get("cursor", "")
@@ -62,6 +67,21 @@ class ExecutionQueries:
         pages = [await self.search(replace(search, key=key)) for key in self._stored_keys(search)]
         items = visibility.filter_views(item for page in pages for item in page["items"])
         return {"items": items, "next": None}
+
+    async def _by_printed_keys(
+        self, search: execution_search.Search, text: str, readable: frozenset[str] | None
+    ) -> execution_search.Search | None:
+        """Return the search for a text such as `order: 17`, if an execution has such keys."""
+        state = self._state()
+        keys = execution_search.printed_keys(text, journal_matches.tracked_names(state, search))
+        if not keys:
+            return None
+        scopes = [scope for scope in (search.within, readable) if scope is not None]
+        within = frozenset.intersection(*scopes) if scopes else None
+        search = replace(search, track=(*search.track, *keys), within=within)
+        probe = replace(search, cursor="", limit=1)
+        found = await self.search(await journal_matches.resolve(state, self._store, probe))
+        return search if found["items"] else None  # An error's text may have the same form.
 
     def _stored_keys(self, search: execution_search.Search) -> list[str]:
         """Return the forms in which the searched idempotency key is stored."""
@@ -80,6 +100,7 @@ class ExecutionQueries:
         while not scan.advance(execution_search.SCANNED_AT_ONCE):  # noqa: ASYNC110
             await asyncio.sleep(0)
         items, cursor = scan.page()
+        items = [await self._with_records(item) for item in items]
         if search.includes_history and len(items) < search.limit and not search.key:
             page = await self._store.history(
                 search.history_query,
@@ -112,11 +133,23 @@ class ExecutionQueries:
         state = self._state()
         execution = state.executions.get(ExecutionId(name))
         if execution is not None:
-            return execution_json.execution_view(state, execution)
+            return await self._with_records(execution_json.execution_view(state, execution))
         ended = await self._store.history_one(name)
         if ended is None:
             raise self._not_found_error(name)
         return finished_view(state, ended)
+
+    async def _with_records(self, view: dict[str, Any]) -> dict[str, Any]:
+        """Add the name of its record to each effect of an execution that is in doubt."""
+        if view["state"] != ExecutionState.IN_DOUBT:
+            return view
+        slot = document_samples.slot(error_details.DOUBT_SAMPLE_NAME)
+        row = await self._store.payload(view["id"], slot)
+        names = orjson.loads(row.inline) if row and row.inline else {}
+        for doubt in view["doubts"]:
+            if name := names.get(error_details.doubt_detail(doubt["step"], doubt["document"])):
+                doubt["record"] = name
+        return view
 
     def _not_found_error(self, name: str) -> NotFound:
         if volatile_execution_views.is_volatile_id(name):

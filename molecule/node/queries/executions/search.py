@@ -5,7 +5,8 @@ even if executions are accepted in between.
 """
 
 import bisect
-from collections.abc import Mapping, Sequence
+import re
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final
 
@@ -132,6 +133,13 @@ def parse_search(query: Mapping[str, str], *, page_size_max: int) -> Search:
             if query.get(name)
         ),
     )
+
+
+def printed_keys(text: str, names: Collection[str]) -> tuple[tuple[str, str], ...]:
+    """Return the business keys in a text such as `order: 17, shop: a`, or `order 17`."""
+    name = "|".join(map(re.escape, names))
+    start, *parts = re.split(rf"(?:^|, )({name})(?:[:=] ?| )", text) if names else [text]
+    return () if start else tuple(zip(parts[::2], parts[1::2], strict=True))
 
 
 def int_parameter(query: Mapping[str, str], name: str, *, default: int) -> int:

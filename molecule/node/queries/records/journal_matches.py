@@ -16,16 +16,21 @@ EXECUTIONS_MAX: Final = 10_000
 async def resolve(state: ClusterState, store: StateStore, search: Search) -> Search:
     """Return the search with the executions whose journals have its keys or its text."""
     if (text := search.text) is not None:
-        names = {
-            trait.removeprefix(TRACKS)
-            for (process, _), version in state.versions.items()
-            for trait in version.traits
-            if trait.startswith(TRACKS) and search.process in ("", process)
-        }
+        names = tracked_names(state, search)
         matches = [await _with_key(store, name, text.text) for name in names]
         text = replace(text, in_journal=frozenset[str]().union(*matches))
     in_journal = {pair: await _with_key(store, *pair) for pair in search.track}
     return replace(search, in_journal=in_journal, text=text)
+
+
+def tracked_names(state: ClusterState, search: Search) -> set[str]:
+    """Return the names of the business keys of the searched processes."""
+    return {
+        trait.removeprefix(TRACKS)
+        for (process, _), version in state.versions.items()
+        for trait in version.traits
+        if trait.startswith(TRACKS) and search.process in ("", process)
+    }
 
 
 async def _with_key(store: StateStore, name: str, value: str) -> frozenset[str]:

@@ -55,7 +55,7 @@ class RecordSearch:
         # An execution that has not started has only the keys with which it was accepted.
         accepted = await sources.executions.search(replace(search, limit=self._limit_max))
         matches = await tracer.holders()
-        # A redrive inherits the keys of its execution's first document, whichever record it has.
+        # A redrive of an earlier release has the keys of its execution's first document.
         stamped = {one["origin"]: one for one in accepted["items"] if not one.get("begins_at")}
         members = {origin: name for name, origin in matches}
         items = await tracer.set_aside(partial(_is_in_scope, search))

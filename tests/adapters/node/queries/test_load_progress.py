@@ -65,6 +65,7 @@ async def test_a_viewer_sees_the_counts_the_rate_and_the_time_left(get, gateway)
     assert (await get("e1/progress", VIEWER)).json()["progress"] == {
         "read": 9_000,
         "written": 1_997,
+        "left_out": 0,
         "rejected": 3,
         "step": "store",
         "done": 2_000,

@@ -69,7 +69,7 @@ async def test_a_corrected_record_is_checked_and_typed_by_the_schema_of_its_read
     ((letter, *_),) = (await first.outcome()).dead_letters
     definition = first.packages.opened.process.definition
     with pytest.raises(InvalidInput, match='amount: expected a whole number, got "y"'):
-        corrected_records.check(definition, "next", replace(letter, value={"amount": "y"}))
+        corrected_records.read(definition, "next", replace(letter, value={"amount": "y"}))
 
     load = history.load(steps, {}, retry_of=first, files=files)
     load.begins_at = "next"
