@@ -17,7 +17,7 @@ from molecule.definition.process.model import MaxFailed, StepNode
 from molecule.engine.checkpoints import effect_codec, environment_values, positions
 from molecule.engine.flow import record_marks, step_accounting
 from molecule.engine.flow.completeness import undelivered_rows
-from molecule.engine.flow.failures import compensation
+from molecule.engine.flow.failures import compensation, request_faults
 from molecule.engine.operations import (
     child_executions,
     effects,
@@ -213,6 +213,8 @@ class Committer:
             undelivered_rows.record_in_timeline(run)
         if state is ExecutionState.FAILED and not is_held:
             partial_deliveries.on_failed(run)
+        if state is ExecutionState.FAILED and failure is not None:
+            request_faults.respond(run, failure)
         is_kept = state is ExecutionState.FAILED and run.facts.keeps_resume_point
         updates, run.unsent = run.unsent, UnsentUpdates()
         return Finish(

@@ -31,6 +31,7 @@ from molecule.engine.flow.failures import (
     lone_failures,
     mapped_documents,
     redriven_rows,
+    request_faults,
     split_records,
     unknown_results,
 )
@@ -247,6 +248,7 @@ def apply_on_error(
         undelivered_rows.on_error_applied(run, sequence, node, document, failure)
         kind = _HANDLED_AS.get(node.on_error, Kind.REJECTED)
         failure_accounting.on_error(run, sequence, document, kind, failure.code)
+    failure = request_faults.attributed(run, node, document, failure)
     match on_error:
         case OnError.FAIL:
             if error_catching.catch_document(run, sequence, document, failure):

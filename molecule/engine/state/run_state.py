@@ -68,6 +68,7 @@ from molecule.model.records.record_keys import RecordOutcome, Refusal
 from molecule.model.runtime import document_samples
 from molecule.model.runtime.execution_states import WaitReason
 from molecule.model.runtime.failures import failed_steps
+from molecule.model.runtime.failures.error_details import REQUEST_FIELD
 from molecule.model.settings.limits import FEW_DEAD_LETTERS
 
 _DEAD_LETTERS_PER_COMMIT: Final = 5_000
@@ -354,6 +355,8 @@ class Run:
         is_request = not (facts.part_of or facts.begins_at or facts.is_shared)
         self.unanswered = api if api and api.declares_responses and is_request else None
         """The listener's declarations, until the execution has a response that fits them."""
+        self.refused_inputs: list[Failure] = []
+        """The failures of this attempt's dead letters that a listener's caller has caused."""
         self.response_problem: Answer | None = None
         """The 502 for the latest response that did not fit, in case nothing handles its error."""
         is_recording = process.environment.records_documents(process.definition.name)
@@ -791,6 +794,8 @@ class Run:
             if self.variables is not None:
                 document = self.variables.attach(document, stood_at, count)
             self.unsent.dead_letters.append(FailedDocument(document, failure, stood_at, records))
+            if REQUEST_FIELD in (failure.details or ()):
+                self.refused_inputs.append(failure)
             if len(self.unsent.dead_letters) >= _DEAD_LETTERS_PER_COMMIT:
                 self.wants_commit = True
             self.keep_failure(failure.step)

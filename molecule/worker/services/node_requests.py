@@ -308,8 +308,9 @@ async def _evaluate_admission(
         return w.WorkerReply(description=orjson.dumps(profile))
     if request.HasField("beginning"):
         (record,) = payload.decode_documents(request.inputs[0])
-        record = corrected_records.read(process.definition, request.beginning.begins_at, record)
-        return w.WorkerReply(description=payload.encode_documents([record]))
+        read = corrected_records.read(process.definition, request.beginning.begins_at, record)
+        content = payload.encode_documents([read])
+        return w.WorkerReply(description=b"" if content == request.inputs[0] else content)
     if request.finds_keys:
         (record,) = payload.decode_documents(request.inputs[0])
         row = record if unmapped_rows.place_of(record) is None else unmapped_rows.row_of(record)

@@ -5,10 +5,11 @@ from typing import Any, Final
 
 from molecule.component.config import Config
 from molecule.component.http.listener_protocols import ProcessBodies
+from molecule.component.http.problems import PROBLEM
 from molecule.component.http.request_locations import Location
 from molecule.connectors.http.listener._declared_api import XML, DeclaredApi, with_patterns
 from molecule.connectors.http.listener._parameters import Parameter
-from molecule.connectors.http.listener._responses import PROBLEM, WITHOUT_BODY, Responses
+from molecule.connectors.http.listener._responses import WITHOUT_BODY, Responses
 from molecule.connectors.http.listener.caller_auth import PRESETS
 from molecule.formats.schemas.json_schema import Schema
 from molecule.formats.schemas.json_schema_writer import to_json_schema

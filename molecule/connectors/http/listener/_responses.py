@@ -10,13 +10,13 @@ from typing import Any, Final
 
 from molecule.component.config import Config
 from molecule.component.http.http_response import Answer
+from molecule.component.http.problems import is_problem, problem
 from molecule.formats.schemas.json_schema import Schema
 from molecule.model.codec import lossless_json
 from molecule.model.errors import InvalidConfig, MoleculeError
 from molecule.model.types import shapes
 from molecule.model.types.shapes import Kind, Shape
 
-PROBLEM: Final = "application/problem+json"
 WITHOUT_BODY: Final = (204, 304)
 _STATUS: Final = re.compile(r"[2-5][0-9][0-9]")
 _DETAIL_LENGTH_MAX: Final = 1_000
@@ -79,7 +79,7 @@ class Responses:
             return self._from_result(outcome), ""
         except _NotAsDeclaredError as error:
             # The execution may have had effects, so the failure is not definite.
-            return _problem(502, "invalid_response", error.for_caller, definite=False), str(error)
+            return problem(502, "invalid_response", error.for_caller, definite=False), str(error)
 
     def _from_result(self, values: Sequence[Any]) -> Answer:
         if len(values) == 1 and isinstance(values[0], list | None):
@@ -87,7 +87,7 @@ class Responses:
         if self.result == "list":
             return self._answer(self.status, list(values))
         if not values:
-            return _problem(404, "not_found", "nothing was found", definite=True)
+            return problem(404, "not_found", "nothing was found", definite=True)
         if len(values) > 1:
             raise _NotAsDeclaredError(
                 f"the process ended with {len(values)} documents, but its listener declares one; "
@@ -99,8 +99,7 @@ class Responses:
         headers = dict(answer.headers)
         media_type = headers.get("content-type", "").partition(";")[0].strip().lower()
         is_declared = answer.status in self.schemas or self.describes_item(answer.status)
-        is_own_problem = (answer.status, media_type) == (502, PROBLEM)
-        if is_own_problem or not is_declared or not media_type.endswith(("/json", "+json")):
+        if is_problem(answer) or not is_declared or not media_type.endswith(("/json", "+json")):
             return answer
         try:
             value = lossless_json.loads_stored(answer.body)
@@ -156,16 +155,3 @@ def _as_base64(value: Any) -> Any:
     if isinstance(value, bytes):
         return base64.b64encode(value).decode()
     return lossless_json.serializable(value)
-
-
-def _problem(status: int, code: str, detail: str, *, definite: bool) -> Answer:
-    body = {
-        "type": f"urn:molecule:problem:{code}",
-        "title": code.replace("_", " "),
-        "status": status,
-        "detail": detail,
-        "code": code,
-        "retryable": False,
-        "definite": definite,
-    }
-    return Answer(status, (("content-type", PROBLEM),), lossless_json.dumps(body))

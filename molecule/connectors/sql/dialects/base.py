@@ -17,7 +17,7 @@ from urllib.parse import unquote, urlsplit
 from molecule.connector_base.sql.encoded_bytes import marked_row
 from molecule.connector_base.support import tls
 from molecule.connectors.sql.dialects.document_values import to_document_value
-from molecule.connectors.sql.dialects.error_causes import with_nulls_hint
+from molecule.connectors.sql.dialects.error_causes import null_column, with_nulls_hint
 from molecule.connectors.sql.dialects.first_rows import FirstRows
 from molecule.connectors.sql.dialects.subqueries import Subquery
 from molecule.connectors.sql.dialects.vendor_settings import VendorSettings
@@ -399,7 +399,8 @@ def statement_error(message: str, cause: FailureCause | None = None) -> StepErro
 def row_error(message: str, code: str, cause: FailureCause | None) -> StepError:
     """Return the error for a row that the database refuses."""
     message = with_nulls_hint(message, cause)
-    return StepError(message, error_class=ErrorClass.DATA, error_code=code, cause=cause)
+    named = {"column": null_column(message)} if cause is FailureCause.NULL_VALUE else {}
+    return StepError(message, error_class=ErrorClass.DATA, error_code=code, cause=cause, **named)
 
 
 def missing_table(name: str) -> StepError:

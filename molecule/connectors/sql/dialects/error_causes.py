@@ -60,6 +60,10 @@ _SIGNS: Final = {
     ),
 }
 _EMPTY_VALUE: Final = re.compile(r"""(?:: |value )(?:""|'')(?!["'\w])""")
+_NULL_COLUMN: Final = re.compile(
+    r"""null value in column "([^"]+)"|NOT NULL constraint failed: \S*?(\w+)$"""
+    r"""|(?:Column|Field|into column) '([^']+)'|\."([^".]+)"\)"""
+)
 
 BY_SQLSTATE: Final = {code: cause for cause, signs in _SIGNS.items() for code in signs.sqlstates}
 BY_MYSQL_NUMBER: Final = {code: cause for cause, signs in _SIGNS.items() for code in signs.mysql}
@@ -70,6 +74,12 @@ def by_wording(message: str) -> Cause | None:
     """Return the cause that a message of SQLite or SQL Server states."""
     matches = (cause for cause, signs in _SIGNS.items() if re.search(signs.wording, message))
     return next(matches, None)
+
+
+def null_column(message: str) -> str:
+    """Return the column that a message about a NULL names, or an empty string."""
+    match = _NULL_COLUMN.search(message)
+    return match[match.lastindex or 0] if match else ""
 
 
 def with_nulls_hint(message: str, cause: Cause | None) -> str:

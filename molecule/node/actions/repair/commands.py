@@ -122,7 +122,7 @@ class RepairCommands:
         start = w.Beginning(begins_at=plan.begins_at)
         question = w.EvaluateDoor(beginning=start, inputs=[subject.content])
         reply = await self._sources.evaluate(subject.owner, subject.version.id, question)
-        return reply.description
+        return reply.description or subject.content
 
     async def _own_keys(self, subject: Subject, view: View) -> dict[str, str]:
         """Return the business keys of a dead letter's record, which may be any row of a load."""

@@ -106,15 +106,15 @@ async def test_the_csv_file_is_in_source_order_and_has_no_formula(
             "step",
             "error_code",
             "reason",
-            "'@x",
             "id",
             "name",
             "tags",
+            "'@x",
             "row.step",
             "value",
         ],
-        ["3", "store", "bad", "'+no 0.2", "", "3", 'é,"\n', '["a"]', "", ""],
-        ["18", "store", "bad", "'+no 0.17", "", "-18", "'=cmd()", "", "mine", ""],
+        ["3", "store", "bad", "'+no 0.2", "3", 'é,"\n', '["a"]', "", "", ""],
+        ["18", "store", "bad", "'+no 0.17", "-18", "'=cmd()", "", "", "mine", ""],
         ["101", "store", "bad", "'+no 0.100", "", "", "", "", "", "'-1+1"],
     ]
 
