@@ -85,7 +85,7 @@ def definitions():
         "declared": listener("declared", *header, responses={"422": {"required": ["why"]}}),
         "lines": listener("lines", *lines),
         "whole": listener(
-            "whole", {"id": "all", "type": "transaction", "connection": "db", "body": lines}
+            "whole", {"id": "all", "type": "transaction", "connection": "db", "steps": lines}
         ),
         "misspelled": listener(
             "misspelled", mapping("row", id="number", ship_to="customer.adress"), upsert("orders")

@@ -19,13 +19,19 @@ class Source(NamedTuple):
     is_named: bool
 
 
+def mapping_setting(step: StepNode) -> str:
+    """Return the setting with which a write maps its input itself, or an empty string."""
+    settings = (one for one in ("values", "parameters") if one in step.config)
+    return next(filter(step.config.has, settings), "")
+
+
 def of_column(step: StepNode, column: str, fields: Iterable[str]) -> Path:
     """Return the path in a write's input that gives a column its value, or an empty path."""
-    if "parameters" not in step.config or not step.config.has("parameters"):
+    if not (setting := mapping_setting(step)):
         return (next((one for one in fields if one.casefold() == column.casefold()), column),)
-    if step.config.is_one_expression("parameters"):
+    if step.config.is_one_expression(setting):
         return ()
-    root, path = _copied(step.config.expressions("parameters").items.get(column))
+    root, path = _copied(step.config.expressions(setting).items.get(column))
     return path if root == DOCUMENT else ()
 
 

@@ -42,7 +42,7 @@ export function BalanceTable({ label, balance }: { label: string; balance: Balan
     { header: "Step", cell: (row) => row.step },
     { header: "System", cell: (row) => row.system },
     ...COUNTS.map((name): Column<Row> => ({
-      header: capitalize(name),
+      header: name === "filtered" ? "Left out" : capitalize(name),
       kind: "number",
       cell: (row) => countCell(row, name),
       isHidden: !ALWAYS_SHOWN.includes(name) && rows.every((row) => !row[name]),
@@ -54,13 +54,16 @@ export function BalanceTable({ label, balance }: { label: string; balance: Balan
       isHidden: balance.lines.every((line) => line.confirmed === null),
     },
   ];
+  const hasSkipped = balance.lines.some(({ role, filtered }) => role === "target" && filtered);
   return (
-    <DataTable
+    <><DataTable
       label={label}
       rows={rows}
       rowKey={(row) => [row.role, row.step, row.system, row.in_totals].join()}
       columns={columns}
       empty={null}
     />
+    {hasSkipped && <p className="card-body muted">A target leaves out a record that was already sent, or for which it has nothing to change.</p>}
+    </>
   );
 }

@@ -17,7 +17,7 @@ type Scope = Record<"environment" | "process", string>;
 
 const OUTCOMES: Record<Journey["outcome"], { label: string; tone: Tone }> = {
   delivered: { label: "Delivered", tone: "success" },
-  filtered: { label: "Filtered", tone: "neutral" },
+  filtered: { label: "Left out", tone: "neutral" },
   rejected: { label: "Rejected", tone: "danger" },
   waiting: { label: "Waiting", tone: "accent" },
   failed: { label: "Failed", tone: "danger" },
@@ -38,11 +38,14 @@ export function keyFilter(text: string): Record<string, string> | undefined {
 export function TraceButtons({ text, names }: { text: string; names: string[] }) {
   const [, setText] = useUrlState("q");
   if (!names.length) return null;
+  // The text may be a key as the list prints it.
+  const valueOf = (name: string) =>
+    text.startsWith(`${name}: `) ? text.slice(name.length + 2).split(", ")[0] : text;
   return (
     <div className="row">
       <span className="muted">Trace this value through every load as</span>
       {names.map((name) => (
-        <Button small key={name} icon={Route} onClick={() => setText(`${name}=${text}`)}>
+        <Button small key={name} icon={Route} onClick={() => setText(`${name}=${valueOf(name)}`)}>
           {name}
         </Button>
       ))}

@@ -3,14 +3,17 @@ import { useState } from "react";
 import { request } from "@/api/client";
 import type { Schema } from "@/api/client";
 import { READ_ONCE, useRead } from "@/api/queries";
-import { ExecutionLink } from "@/pages/executions/cells";
+import { ExecutionLink, Guarded } from "@/pages/executions/cells";
 import { needs } from "@/pages/executions/execution";
 import { ActionButton, Badge, Button, Dialog, Facts, JsonView, Loaded, Masked } from "@/ui";
 import { Notice, Time } from "@/ui";
 import { JsonField } from "@/ui/JsonField";
 import { ErrorText } from "./Advice";
+import { Corrections } from "./corrections/Corrections";
 import { NextStep } from "./NextStep";
+import { Origin } from "./Origin";
 import { RedriveDialog } from "./RedriveDialog";
+import { cellsOf, correctable, isOfTrigger, isUnread, lineOf } from "./unreadRows";
 
 export type DeadLetter = Schema<"DeadLetterHead">;
 
@@ -29,6 +32,10 @@ export function DeadLetterDialog({ deadLetter, onClose }: Props) {
   const { id, redriven_as: redrivenAs, settled_at_ms: resolvedMs } = deadLetter;
   const [edit, setEdit] = useState<string>();
   const [isRedriving, setRedriving] = useState(false);
+  const [isCorrecting, setCorrecting] = useState(false);
+  // Without a correction, an unreadable row cannot be sent.
+  const needsCorrection = isUnread(deadLetter) && edit === undefined;
+  if (isCorrecting) return <Corrections ids={[id]} onClose={onClose} />;
   async function discard(reason: string) {
     const path = { dead_letter: id };
     await request("post", "/deadletters/{dead_letter}/discard", {
@@ -39,7 +46,7 @@ export function DeadLetterDialog({ deadLetter, onClose }: Props) {
   }
   return (
     <Dialog title="Dead letter" size="wide" onClose={onClose}>
-      <Notice tone="danger" title={`Failed in step ${deadLetter.step}`}>
+      <Notice tone="danger" title={isOfTrigger(deadLetter) ? "The trigger could not use this input" : `Failed in step ${deadLetter.step}`}>
         <ErrorText text={deadLetter.error} execution={deadLetter.execution} />{" "}
         <span className="muted">
           (error class {deadLetter.error_class}, code {deadLetter.error_code})
@@ -50,7 +57,8 @@ export function DeadLetterDialog({ deadLetter, onClose }: Props) {
         items={{
           State: <DeadLetterState state={deadLetter.state} />,
           Process: `${deadLetter.process} in ${deadLetter.environment}`,
-          Execution: <ExecutionLink id={deadLetter.execution} />,
+          Record: deadLetter.record && <Guarded text={deadLetter.record} />,
+          Origin: <Origin deadLetter={deadLetter} />,
           Failed: <Time ms={deadLetter.at_ms} exact />,
           Resolved: resolvedMs ? <Time ms={resolvedMs} exact /> : null,
           "Resolved by": deadLetter.settled_by,
@@ -63,7 +71,7 @@ export function DeadLetterDialog({ deadLetter, onClose }: Props) {
         className="stack"
         onSubmit={(event) => {
           event.preventDefault();
-          setRedriving(true);
+          (needsCorrection ? setCorrecting : setRedriving)(true);
         }}
       >
         <Masked what="document" {...deadLetter}>
@@ -85,7 +93,7 @@ export function DeadLetterDialog({ deadLetter, onClose }: Props) {
               </p>
             </ActionButton>
             <Button type="submit" variant="primary" need={needs("deadletter.redrive", deadLetter)}>
-              Review repair
+              {needsCorrection ? "Correct row" : "Review repair"}
             </Button>
           </div>
         )}
@@ -135,7 +143,7 @@ function Document({ deadLetter, edit, onEdit }: DocumentProps) {
   }
   return (
     <Loaded query={query}>
-      {() => (
+      {(stored) => (
         <>
           <div className="row spread">
             <h3>Document</h3>
@@ -144,13 +152,14 @@ function Document({ deadLetter, edit, onEdit }: DocumentProps) {
                 small
                 icon={Pencil}
                 need={needs("deadletter.redrive", deadLetter)}
-                onClick={() => onEdit(JSON.stringify(original.value, null, 2))}
+                onClick={() => onEdit(JSON.stringify(correctable(stored), null, 2))}
               >
                 Edit
               </Button>
             )}
           </div>
-          <JsonView label="Document" value={original?.value} />
+          <JsonView label="Document" value={correctable(stored)} />
+          {cellsOf(stored) && <Facts items={{ "In the file": lineOf(stored) && <code>{lineOf(stored)}</code> }} />}
           {redriven && <h3>As edited for the repair</h3>}
           {redriven && <JsonView label="Edited document" value={redriven.value} />}
         </>

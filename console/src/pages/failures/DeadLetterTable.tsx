@@ -1,24 +1,32 @@
 import { MailCheck, Pencil } from "lucide-react";
-import { lazy, Suspense, useState } from "react";
+import { useState } from "react";
+import type { ReactNode } from "react";
 import { usePages } from "@/api/paging";
 import { useShares } from "@/app/session";
-import { ErrorCell, ExecutionLink, Guarded, ProcessName } from "@/pages/executions/cells";
+import { ErrorCell, Guarded, ProcessName } from "@/pages/executions/cells";
 import { needs } from "@/pages/executions/execution";
 import { SiteSharing } from "@/pages/sites/SiteSharing";
 import { Button, Card, DataTable, EmptyList, Time } from "@/ui";
 import { plural } from "@/ui/format";
 import { Paged } from "@/ui/Paged";
 import { BulkButton } from "./BulkButton";
+import { Corrections } from "./corrections/Corrections";
 import { DeadLetterDialog, DeadLetterState } from "./DeadLetterDialog";
 import type { DeadLetter } from "./DeadLetterDialog";
 import styles from "./failures.module.css";
 import { NextStep } from "./NextStep";
+import { Origin } from "./Origin";
+import { placeOf } from "./planWording";
 
-const CorrectionsDialog = lazy(() => import("./corrections/CorrectionsDialog"));
+interface Props {
+  filter: Record<string, string>;
+  state?: string;
+  /** The button that saves the rows as a file. */
+  download?: ReactNode;
+}
 
 /** List dead letters, and repair them one by one or all together. */
-export function DeadLetterTable(props: { filter: Record<string, string>; state?: string }) {
-  const { filter, state } = props;
+export function DeadLetterTable({ filter, state, download }: Props) {
   const query = usePages("/deadletters", { query: { ...filter, state, limit: 50 } });
   const [inspected, inspect] = useState<DeadLetter>();
   const [corrected, correct] = useState<string[]>();
@@ -55,7 +63,7 @@ export function DeadLetterTable(props: { filter: Record<string, string>; state?:
     </EmptyList>
   );
   return (
-    <Card flush title={rows.length ? count : ""} actions={actions}>
+    <Card flush title={rows.length ? count : ""} actions={rows.length > 0 && <>{download}{actions}</>}>
       <Paged query={query}>
         {() => (
           <DataTable
@@ -68,7 +76,7 @@ export function DeadLetterTable(props: { filter: Record<string, string>; state?:
                 header: "Record",
                 cell: (row) => (
                   <span className={styles.record}>
-                    <Guarded text={row.record || "–"} />
+                    <Guarded text={row.record || (row.next_step && placeOf(row.next_step)) || "–"} />
                   </span>
                 ),
               },
@@ -81,12 +89,7 @@ export function DeadLetterTable(props: { filter: Record<string, string>; state?:
                   </>
                 ),
               },
-              {
-                header: "Execution",
-                // A trigger's dead letter has the ID of its file or source instead.
-                cell: ({ environment, execution }) =>
-                  execution.startsWith(`${environment}/`) ? "–" : <ExecutionLink id={execution} />,
-              },
+              { header: "Origin", cell: (row) => <Origin deadLetter={row} /> },
               { header: "Failed", cell: (row) => <Time ms={row.at_ms} /> },
               { header: "State", cell: (row) => <DeadLetterState state={row.state} /> },
               {
@@ -113,9 +116,7 @@ export function DeadLetterTable(props: { filter: Record<string, string>; state?:
         </SiteSharing>
       )}
       {corrected && (
-        <Suspense>
-          <CorrectionsDialog ids={corrected} onClose={() => correct(undefined)} />
-        </Suspense>
+<Corrections ids={corrected} onClose={() => correct(undefined)} />
       )}
     </Card>
   );

@@ -72,7 +72,7 @@ function Evidence({ execution, doubt }: Props) {
         </p>
         <Facts
           items={{
-            "Record (or first of a batch)": record && !isWithheld(record) && (
+            [doubt.record ? "Record" : "Record (or first of a batch)"]: record && !isWithheld(record) && (
               <Guarded text={record} />
             ),
             Target: isWithheld(doubt.target) ? (

@@ -94,7 +94,8 @@ function ResolveDialog({ execution, doubts, onClose }: Props & { onClose: () => 
   const ageMs = Math.max(0, ...doubts.map((doubt) => now - doubt.sent_after_ms));
   const isVerifiable = doubts.every((doubt) => doubt.verifiable);
   const subject = doubts.length > 1 ? plural(doubts.length, "effect") : `step ${doubts[0]?.step}`;
-  const record = doubts.length === 1 && recordOf(doubts[0]!, execution);
+  const records = doubts.map((doubt) => recordOf(doubt, execution)).filter((name) => name && !isWithheld(name));
+  const label = doubts.length > 1 ? "Records" : doubts[0]?.record ? "Record" : "Record (or first of a batch)";
   const answers = chosen && doubts.map((doubt) => ({ effect: doubt.effect_key, answer: chosen }));
   return (
     <ActionDialog
@@ -111,9 +112,9 @@ function ResolveDialog({ execution, doubts, onClose }: Props & { onClose: () => 
       done={`Your answer for ${subject} was recorded.`}
       onClose={onClose}
     >
-      {record && !isWithheld(record) && (
+      {records.length > 0 && (
         <p>
-          Record (or first of a batch): <Guarded text={record} />
+          {label}: <strong><Guarded text={records.join("; ")} /></strong>
         </p>
       )}
       <Target {...{ execution, doubts }} />

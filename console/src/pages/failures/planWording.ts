@@ -54,12 +54,13 @@ export function splitAtExecutions(message: string, own?: string) {
 /**
  * Name the record of an in-doubt request, or the first record of a batch. Empty if it is unknown.
  *
- * The cluster stores only a digest of a record's key, so a record in a list has just its position.
+ * A record without a key, or in a batch, has just its position in its list.
  */
 export function recordOf(
-  { effect_key: key, document }: Pick<Schema<"Doubt">, "effect_key" | "document">,
+  { effect_key: key, document, record }: Pick<Schema<"Doubt">, "effect_key" | "document" | "record">,
   execution: Pick<Execution, "track" | "site">,
 ): string {
+  if (record && !/^[[(]/.test(record)) return record;
   // A step's own `effect_key` is computed from the record. A withheld one starts with a bracket.
   if (!/^(e[0-9a-z]{20}|[[(])/.test(key) && !isAlias(key, execution.site)) return `key ${key}`;
   const path = document.replace(/~\d+/g, ""); // An edit of the input marks its documents.

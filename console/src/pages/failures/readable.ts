@@ -1,8 +1,16 @@
 import { parseJson } from "@/api/json";
 
-function decode(base64: string): unknown {
-  const bytes = Uint8Array.from(atob(base64), (character) => character.charCodeAt(0));
-  const text = new TextDecoder("utf-8", { fatal: true }).decode(bytes);
+/** Return the text that Base64 encodes, or undefined for binary content. */
+export function decodeText(base64: string): string | undefined {
+  try {
+    const bytes = Uint8Array.from(atob(base64), (character) => character.charCodeAt(0));
+    return new TextDecoder("utf-8", { fatal: true }).decode(bytes);
+  } catch {
+    return undefined;
+  }
+}
+
+function parsed(text: string): unknown {
   try {
     return parseJson(text);
   } catch {
@@ -16,11 +24,8 @@ export function readable(sent: unknown): unknown {
   const entries = Object.entries(sent as Record<string, { $bytes?: unknown } | null>);
   return Object.fromEntries(
     entries.map(([name, value]) => {
-      try {
-        return [name, typeof value?.$bytes === "string" ? decode(value.$bytes) : value];
-      } catch {
-        return [name, value]; // Binary content stays encoded.
-      }
+      const text = typeof value?.$bytes === "string" ? decodeText(value.$bytes) : undefined;
+      return [name, text === undefined ? value : parsed(text)];
     }),
   );
 }

@@ -90,7 +90,7 @@ def _request_field(run: Run, node: StepNode, document: Document, path: Path, pro
     is_checked = definition.trigger.config.has("schema") and problem != "is invalid"
     if is_checked or (sent != got and not (sent is _ABSENT and got is None)):
         return ""  # A request that fits the listener's schema is as its caller was told to send it.
-    is_wanted = source.is_named or problem != _MISSING or "parameters" in node.config
+    is_wanted = source.is_named or problem != _MISSING or request_paths.mapping_setting(node)
     if sent is _ABSENT and (not is_wanted or any(_lookalikes(body, source.path))):
         return ""  # The column may be new, or the mapping may have misspelled the field.
     return "".join(f"[{x}]" if isinstance(x, int) else f".{x}" for x in source.path).lstrip(".")

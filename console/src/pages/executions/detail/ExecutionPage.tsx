@@ -3,6 +3,7 @@ import { useRead } from "@/api/queries";
 import { isWithheld } from "@/api/site";
 import { useCan, useShares } from "@/app/session";
 import { DeadLetterTable } from "@/pages/failures/DeadLetterTable";
+import { DownloadRejectedRows } from "@/pages/failures/DownloadRejectedRows";
 import { InDoubtEffects } from "@/pages/failures/InDoubtEffects";
 import { SiteSharing } from "@/pages/sites/SiteSharing";
 import { Badge, Card, Facts, Loaded, Page, Tabs, Time, useUrlState } from "@/ui";
@@ -24,7 +25,7 @@ import { RetriedNotice } from "./RetriedNotice";
 import { SentTo } from "./SentTo";
 import { Steps } from "./Steps";
 import { Timeline } from "./Timeline";
-import { useSteps } from "./reads";
+import { useDeadLetterCount, useSteps } from "./reads";
 import { WithheldNotice } from "./WithheldNotice";
 
 export default function ExecutionPage() {
@@ -59,7 +60,8 @@ function Details({ execution }: { execution: Execution }) {
     Boolean(execution.parts_begun || execution.waits_for?.length) ||
     steps?.some(({ type }) => type === "dispatch");
   const hasTimeline = can(needs("execution.timeline", execution));
-  const hasDeadLetters = execution.dead_letters > 0 && can(needs("deadletter.list", execution));
+  const deadLetters = useDeadLetterCount(execution);
+  const hasDeadLetters = deadLetters > 0 && can(needs("deadletter.list", execution));
   const tabs = [
     hasTimeline && { id: "steps", label: "Steps", content: <Steps execution={execution} /> },
     hasTimeline && { id: "timeline", label: "Timeline", content: <Timeline id={execution.id} /> },
@@ -73,10 +75,10 @@ function Details({ execution }: { execution: Execution }) {
       id: "dead-letters",
       label: (
         <>
-          Dead letters <Badge>{formatCount(execution.dead_letters)}</Badge>
+          Dead letters <Badge>{formatCount(deadLetters)}</Badge>
         </>
       ),
-      content: <DeadLetterTable filter={{ execution: execution.part_of || execution.id }} />,
+      content: <DeadLetterTable filter={{ execution: execution.part_of || execution.id }} download={<DownloadRejectedRows execution={execution} />} />,
     },
     hasTimeline &&
       hasChildren && {

@@ -1,15 +1,13 @@
-import { keepPreviousData, useMutation } from "@tanstack/react-query";
-import { Download } from "lucide-react";
-import { requestFile } from "@/api/client";
+import { keepPreviousData } from "@tanstack/react-query";
 import type { Schema } from "@/api/client";
 import { useRead } from "@/api/queries";
-import { useShares } from "@/app/session";
-import { Button, Card, Facts, toast } from "@/ui";
-import { download } from "@/ui/download";
+import { DownloadRejectedRows } from "@/pages/failures/DownloadRejectedRows";
+import { Card, Facts } from "@/ui";
 import { formatCount, formatDuration } from "@/ui/format";
 import { Gauge } from "@/ui/Gauge";
-import { needs, UNFINISHED } from "../execution";
+import { UNFINISHED } from "../execution";
 import type { Execution } from "../execution";
+import { useDeadLetterCount } from "./reads";
 
 /** A load writes a checkpoint this often, and no event announces it. */
 const REFRESH_MS = 2_000;
@@ -26,19 +24,21 @@ export function LoadProgress({ execution }: { execution: Execution }) {
       refetchInterval: execution.state === "ASSIGNED" && REFRESH_MS,
     },
   );
+  const deadLetters = useDeadLetterCount(execution);
   const progress = data?.execution === execution.id && data.progress;
   if (!progress) return null;
   const { rows_per_second: rate, time_left_ms: leftMs } = progress;
   return (
     <Card
       title="Progress"
-      actions={progress.rejected > 0 && <DownloadRejectedRows execution={execution} />}
+      actions={deadLetters > 0 && <DownloadRejectedRows execution={execution} />}
     >
       <div className="stack">
         <Facts
           items={{
             "Rows read": formatCount(progress.read),
             "Rows written": formatCount(progress.written),
+            "Rows left out": progress.left_out ? formatCount(progress.left_out) : null,
             "Rows rejected": formatCount(progress.rejected),
             [progress.step ? "Rate" : "Mean rate"]:
               rate && `${formatCount(rate < 10 ? rate : Math.round(rate))} rows/s`,
@@ -60,27 +60,5 @@ function CurrentStep({ step, done, total, total_is_estimate }: Schema<"RowCounts
       share={total ? done / total : undefined}
       tone="accent"
     />
-  );
-}
-
-function DownloadRejectedRows({ execution }: { execution: Execution }) {
-  const isShared = useShares()("payloads");
-  const action = useMutation({
-    mutationFn: () =>
-      requestFile("/executions/{execution}/rejected-rows", { path: { execution: execution.id } }),
-    onSuccess: (file) => download(`rejected-${execution.id}.csv`, file, file.type),
-    onError: (error) => toast(`Nothing was downloaded. ${error.message}`, "danger"),
-  });
-  return (
-    <Button
-      small
-      icon={Download}
-      busy={action.isPending}
-      need={needs("payload.read", execution)}
-      disabledReason={isShared ? undefined : "This site does not share payloads with its hub."}
-      onClick={() => action.mutate()}
-    >
-      Download rejected rows
-    </Button>
   );
 }

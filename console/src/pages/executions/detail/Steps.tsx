@@ -16,9 +16,10 @@ import { Attempts } from "./Attempts";
 import styles from "./detail.module.css";
 import { Sample } from "./Documents";
 import { FailedStep } from "./FailedStep";
-import { processText, useSteps, useVersion } from "./reads";
+import { processText, useBalanceLines, useSteps, useVersion } from "./reads";
 
-type Totals = Schema<"StepTotals">;
+/** `leftOut` counts the records that a write has passed on without sending or changing them. */
+type Totals = Schema<"StepTotals"> & { leftOut?: { count: number; sent: number } };
 
 const COMPACT = new Intl.NumberFormat("en", { notation: "compact" });
 const STEP_STATES: Record<Totals["state"], { status: string; tone: Tone }> = {
@@ -37,19 +38,24 @@ function stateOf(step: Totals): { status: string; tone: Tone } {
 
 function figuresOf(step: Totals): string[] {
   if (!step.runs) return [];
-  const documents = `${formatCount(step.documents_in)} → ${formatCount(step.documents_out)}`;
-  return [documents, formatDuration(step.duration_us / 1000)];
+  return [countsOf(step, formatCount), formatDuration(step.duration_us / 1000)];
+}
+
+function countsOf({ leftOut, ...step }: Totals, format: (count: number) => string): string {
+  if (leftOut) return `${format(leftOut.sent)} sent, ${format(leftOut.count)} left out`;
+  return `${format(step.documents_in)} → ${format(step.documents_out)}`;
 }
 
 /** A card has room for about 28 characters, so its words and counts are shortened. */
 function annotation(step: Totals | undefined): Annotation {
   if (!step) return { dimmed: true };
   const { status, tone } = stateOf(step);
-  const documents = [step.documents_in, step.documents_out].map(COMPACT.format).join(" → ");
+  const counts = countsOf(step, COMPACT.format);
+  const figures = step.leftOut ? [counts] : [counts, formatDuration(step.duration_us / 1000)];
   return {
     tone,
     status: { Completed: "Done", "Some failed": "Errors" }[status] ?? status,
-    figures: step.runs ? [documents, formatDuration(step.duration_us / 1000)] : [],
+    figures: step.runs ? figures : [],
   };
 }
 
@@ -63,12 +69,18 @@ export function Steps({ execution }: { execution: Execution }) {
   const version = useVersion(execution);
   const files = version.data?.files;
   const text = useMemo(() => processText(files, execution.process), [files, execution.process]);
-  const steps = new Map(summary.data?.items.map((item) => [item.step, item]));
+  const targets = useBalanceLines(execution).filter(({ role }) => role === "target");
+  const steps = new Map(
+    summary.data?.items.map((item): [string, Totals] => {
+      const line = targets.find(({ step, filtered }) => step === item.step && filtered);
+      return [item.step, { ...item, leftOut: line && { count: line.filtered, sent: line.delivered } }];
+    }),
+  );
   const stoppedAt = [...steps.values()].findLast(({ state }) => state !== "completed")?.step;
   const [selected, select] = useUrlState("step", execution.step || stoppedAt);
   return (
     <Loaded query={summary}>
-      {({ items, attempts, truncated, purged }) => (
+      {({ attempts, truncated, purged }) => (
         <>
           {purged && <Notice>The timeline was purged, so the steps have no figures.</Notice>}
           {truncated && <Notice>The timeline is full, so the figures are lower bounds.</Notice>}
@@ -88,7 +100,7 @@ export function Steps({ execution }: { execution: Execution }) {
                   annotate={({ path }) => (purged ? undefined : annotation(steps.get(path)))}
                 />
               ) : (
-                <StepTable steps={items} onSelect={select} />
+                <StepTable steps={[...steps.values()]} onSelect={select} />
               )}
             </Card>
             <div className="stack">
@@ -182,7 +194,7 @@ function StepPanel(props: { execution: Execution; selected: string; step: Totals
       {step.failures > 0 && hasDocuments && <FailedStep execution={execution} step={selected} />}
       <Facts
         items={{
-          "Documents in → out": figuresOf(step)[0],
+          [step.leftOut ? "Records" : "Documents in → out"]: figuresOf(step)[0],
           Duration: figuresOf(step)[1],
           Started: step.started_at_ms > 0 && <Time ms={step.started_at_ms} exact />,
           Node: step.nodes.join(", "),

@@ -23,6 +23,21 @@ export function useSteps(execution: Execution) {
   return useRead("/executions/{execution}/steps", ...untilFinished(execution, enabled));
 }
 
+/** Read the lines of an execution's balance. That of a child execution is part of its parent's. */
+export function useBalanceLines(execution: Execution) {
+  const { data } = useRead(
+    "/executions/{execution}/balance",
+    ...untilFinished(execution, !execution.part_of),
+  );
+  return data?.execution === execution.id ? data.lines : [];
+}
+
+/** Count an execution's dead letters, with the rows of its file that its trigger could not read. */
+export function useDeadLetterCount(execution: Execution): number {
+  const unread = useBalanceLines(execution).find(({ step, rejected }) => !step && rejected);
+  return execution.dead_letters + (unread?.rejected ?? 0);
+}
+
 export function useWhy(execution: Execution, isWanted: boolean) {
   const enabled = useCan()(needs("execution.explain", execution)) && isWanted;
   return useRead("/executions/{execution}/why", ...untilFinished(execution, enabled));

@@ -12,6 +12,7 @@ import { ErrorText } from "../Advice";
 import { Consents } from "../Consents";
 import type { Consent } from "../Consents";
 import { RefusalAdvice } from "../RefusalAdvice";
+import { cellsOf, lineOf } from "../unreadRows";
 import styles from "./corrections.module.css";
 import { planRedrive, redrive } from "./redrives";
 import type { Outcome } from "./redrives";
@@ -144,6 +145,7 @@ function Status({ row, outcome }: { row: Row; outcome: Outcome | undefined }) {
       <small>
         <ErrorText text={row.deadLetter.error} />
       </small>
+      {cellsOf(row.deadLetter) && <code className={styles.line}>{lineOf(row.deadLetter)}</code>}
       {!row.fields.length && <p>This record has no fields. Enter it with Inspect.</p>}
       <p role="status">
         <strong>

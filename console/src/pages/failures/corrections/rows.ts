@@ -3,12 +3,13 @@
 import type { Schema } from "@/api/client";
 import { fromFields, labelOf, NUMBER_PATTERN, toFields } from "@/pages/executions/recovery/fields";
 import type { DocumentField } from "@/pages/executions/recovery/fields";
+import { cellsOf, correctable, isUnread, lineOf } from "../unreadRows";
 
 export interface Row {
   deadLetter: Schema<"DeadLetter">;
   /** The business key and the row in the file, or else the position in the list. */
   name: string;
-  /** Empty if the dead letter holds no parsed record. */
+  /** Empty if the dead letter holds neither a record, nor cells, nor text. */
   fields: DocumentField[];
 }
 
@@ -25,33 +26,39 @@ export const patternOf = ({ kind }: DocumentField) => PATTERNS[kind];
 
 /** Return the rows in source order, given dead letters that are listed newest first. */
 export function rowsOf(deadLetters: Row["deadLetter"][]): Row[] {
-  const executions = deadLetters.map(({ execution }) => execution).reverse();
+  // The unreadable rows of a watched file belong to its trigger, and the others to its execution.
+  const sourceOf = (one: Row["deadLetter"]) => `${one.process}/${factsOf(one).file ?? one.execution}`;
+  const sources = deadLetters.map(sourceOf).reverse();
+  const fileOrder = (one: Row["deadLetter"]) => sources.indexOf(sourceOf(one));
   return deadLetters
     .toReversed()
     .sort(
       (a, b) =>
-        executions.indexOf(a.execution) - executions.indexOf(b.execution) ||
+        fileOrder(a) - fileOrder(b) ||
+        (factsOf(a).line ?? 0) - (factsOf(b).line ?? 0) ||
         a.document.localeCompare(b.document, "en", { numeric: true }),
     )
     .map((deadLetter) => {
-      const document = deadLetter.documents?.[0];
-      const isParsed = document && deadLetter.error_code !== "bad_record";
+      const isText = cellsOf(deadLetter) || lineOf(deadLetter) !== undefined;
+      const isEditable = isUnread(deadLetter) ? isText : deadLetter.documents?.[0];
       return {
         deadLetter,
         name: nameOf(deadLetter),
-        fields: isParsed ? toFields(document.value) : [],
+        fields: isEditable ? toFields(correctable(deadLetter)) : [],
       };
     });
 }
 
-function nameOf({ record, document, documents }: Row["deadLetter"]): string {
-  const properties = documents?.[0]?.properties ?? {};
-  const { trigger, place } = properties as {
-    trigger?: { file?: string; line?: number };
-    place?: unknown;
-  };
-  const row = trigger?.file && trigger.line ? `${trigger.file}, row ${trigger.line}` : "";
-  const inFile = typeof place === "string" ? place : row;
+/** Return the file and the line of a row that a trigger has read. */
+function factsOf({ documents }: Row["deadLetter"]): { file?: string; line?: number } {
+  return (documents?.[0]?.properties as { trigger?: object } | undefined)?.trigger ?? {};
+}
+
+function nameOf(deadLetter: Row["deadLetter"]): string {
+  const { record, document, documents } = deadLetter;
+  const { place } = (documents?.[0]?.properties ?? {}) as { place?: unknown };
+  const { file, line } = factsOf(deadLetter);
+  const inFile = file && line ? `${file}, line ${line}` : typeof place === "string" ? place : "";
   if (record) return inFile ? `${record} (${inFile})` : record;
   const index = /(?:^|\.)(\d+)$/.exec(document)?.[1];
   return inFile || (index ? `Item ${Number(index) + 1} of its list` : "The input");
