@@ -61,7 +61,10 @@ def definitions():
         mapping("line", parent="$parent.number", sku="code", price="price * 1"),
         upsert("lines", "parent", "sku"),
     ]
-    header = [row | {"merge": False}, upsert("orders")]
+    header = [row, upsert("orders")]
+    values = {"id": "number", "ship_to": "customer.address"}
+    whole = [upsert("orders") | {"values": values}, *lines]
+    rule = {"name": "the secret limit", "that": "amount > 0"}
     pay = {"id": "pay", "type": "http.request", "connection": "bank", "method": "POST"}
     processes = {
         "watched": {
@@ -85,7 +88,7 @@ def definitions():
         "declared": listener("declared", *header, responses={"422": {"required": ["why"]}}),
         "lines": listener("lines", *lines),
         "whole": listener(
-            "whole", {"id": "all", "type": "transaction", "connection": "db", "steps": lines}
+            "whole", {"id": "all", "type": "transaction", "connection": "db", "steps": whole}
         ),
         "misspelled": listener(
             "misspelled", mapping("row", id="number", ship_to="customer.adress"), upsert("orders")
@@ -93,6 +96,8 @@ def definitions():
         "computed": listener(
             "computed", mapping("row", id="number", ship_to="null", total="'x'"), upsert("orders")
         ),
+        "checked": listener("checked", {"id": "check", "type": "validate", "rules": [rule]}),
+        "promised": listener("promised", *header, schema={"required": ["number"]}),
         "unmapped": listener("unmapped", upsert("orders")),
     }
     common = {"molecule": 2, "owner": "tests@example.com"}
@@ -251,11 +256,15 @@ ITEM = {"code": "TEA", "price": 2}
         ("declared", ORDER | {"amount": "five"}, "amount"),
         ("lines", ORDER | {"items": [ITEM, {"code": "CUP", "price": "two"}]}, "items[1].price"),
         ("whole", ORDER | {"items": [ITEM, {"code": "CUP", "price": "two"}]}, "items[1].price"),
+        ("whole", ORDER | {"items": [ITEM, {"price": 2}]}, "items[1].code"),
+        ("whole", ORDER | {"customer": {}}, "customer.address"),
+        ("checked", ORDER | {"amount": -1}, "amount"),
         ("unmapped", {"id": 1, "ship_to": None}, "ship_to"),
         # The process or the table may be at fault.
         ("order", ORDER | {"amount": 1_000_000_000}, None),
         ("order", ORDER | {"amount": "5,50"}, None),
         ("misspelled", ORDER, None),
+        ("promised", ORDER | {"customer": {}}, None),
         ("computed", ORDER, None),
         ("unmapped", {"id": 1}, None),
     ],
@@ -267,6 +276,6 @@ async def test_a_caller_gets_422_only_for_a_value_of_its_own(lab, path, body, fi
     view = await lab.get(f"/executions/{problem['execution']}")
     assert (response.status, problem.get("field")) == (422 if field else 502, field), view["error"]
     assert view["state"] == "FAILED"
-    assert path == "unmapped" or not {"ship_to", "total", "numeric"} & set(
+    assert path == "unmapped" or not {"ship_to", "total", "numeric", "secret"} & set(
         problem["detail"].split()
     )

@@ -6,12 +6,14 @@ Invariant: an effect counts as certainly not done only if nothing was sent or th
 guarantees it.
 """
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
 from molecule.component.batches.contract import refused_rows
+from molecule.definition.process.model import StepNode
 from molecule.model.codec import payload
+from molecule.model.document import Document
 from molecule.model.effect import PARTIAL_CODES, Blame, ErrorClass, names_of_error
 from molecule.model.errors import StepError
 from molecule.model.runtime.failures import error_details
@@ -42,6 +44,16 @@ MAY_NOT_RECUR: Final = frozenset(
 
 
 @dataclass(frozen=True, slots=True)
+class Suspect:
+    """The paths in a step's input that an error is about, and what is wrong with their values."""
+
+    step: StepNode
+    document: Document
+    paths: Sequence[tuple[str | int, ...]]
+    problem: str
+
+
+@dataclass(frozen=True, slots=True)
 class Failure:
     """An error of one document at one step, either final or about to be retried."""
 
@@ -62,6 +74,8 @@ class Failure:
     """For a write of several documents, the own failure of each that is known to fail, by index."""
     is_login_rejected: bool = field(default=False, compare=False, repr=False)
     blame: Blame | None = field(default=None, compare=False, repr=False)
+    suspect: Suspect | None = field(default=None, compare=False, repr=False)
+    """For a transaction, the input of the nested step that has failed."""
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "message", escape_invalid(self.message))

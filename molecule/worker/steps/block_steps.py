@@ -20,6 +20,7 @@ from molecule.definition.analysis import discarded_results
 from molecule.definition.analysis.record_safety import replaced_items
 from molecule.definition.process.model import OutputMode, StepNode
 from molecule.engine.flow import routing, selection, step_outcomes, write_results
+from molecule.engine.flow.failures import request_faults
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.events import StepOutcome
 from molecule.engine.protocol.failures import Failure
@@ -173,6 +174,7 @@ class BlockRun:
             if isinstance(reply, Reply):
                 return await asyncio.to_thread(self._batch_outputs, step, documents, reply)
             if reply.code != NO_BATCHES:
+                reply = replace(reply, suspect=request_faults.suspect_of(step, documents, reply))
                 raise self._failed(step, None if reply.row is None else documents[reply.row], reply)
         outputs = []
         for one in documents:
@@ -292,6 +294,8 @@ class BlockRun:
         message = failure.message
         if failure.error_class is not ErrorClass.RAISED:
             message = f"step {step.id}: {message}"
+        if document is not None and failure.suspect is None:
+            failure = replace(failure, suspect=request_faults.suspect_of(step, [document], failure))
         path = self._item.step.path
         return BlockFailed(replace(failure, message=message, step=path, row=row, refused=None))
 

@@ -6,7 +6,7 @@ Invariant: the response names a field of the request, and nothing of a step or a
 """
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from difflib import get_close_matches
 from typing import Any, Final
@@ -15,7 +15,7 @@ from molecule.component.http import problems
 from molecule.definition.analysis import request_paths
 from molecule.definition.analysis.request_paths import Path
 from molecule.definition.process.model import StepNode
-from molecule.engine.protocol.failures import Failure, decode_response
+from molecule.engine.protocol.failures import Failure, Suspect, decode_response
 from molecule.engine.state.run_state import Run
 from molecule.expression.field_paths import paths_read
 from molecule.model.document import Document
@@ -30,15 +30,23 @@ _MISSING: Final = "is missing or null"
 
 def attributed(run: Run, node: StepNode, document: Document, failure: Failure) -> Failure:
     """Return the failure with the field of the request that has caused it, if one has."""
-    is_own = failure.error_class is ErrorClass.DATA and failure.step in ("", node.path)
-    if not (is_own and document.fields is not None and _is_request(run)):
+    if failure.step not in ("", node.path) or not _is_request(run):
         return failure
-    suspects, problem = _suspects(node, document, failure)
-    fields = [_request_field(run, node, document, path, problem) for path in suspects]
-    if not (fields and all(fields)):
+    suspect = failure.suspect if node.members else suspect_of(node, [document], failure)
+    fields = [_request_field(run, suspect, path) for path in suspect.paths] if suspect else []
+    if suspect is None or not all(fields):
         return failure
-    blame = {REQUEST_FIELD: fields[0], REQUEST_PROBLEM: problem}
+    blame = {REQUEST_FIELD: fields[0], REQUEST_PROBLEM: suspect.problem}
     return replace(failure, details={**(failure.details or {}), **blame})
+
+
+def suspect_of(node: StepNode, documents: Iterable[Document], failure: Failure) -> Suspect | None:
+    """Return the first of a step's inputs that has the fault which its error describes."""
+    for document in documents if failure.error_class is ErrorClass.DATA else ():
+        paths, problem = _faults(node, document, failure) if document.fields else ([], "")
+        if paths:
+            return Suspect(node, document, paths, problem)
+    return None
 
 
 def respond(run: Run, failure: Failure) -> None:
@@ -58,7 +66,7 @@ def _is_request(run: Run) -> bool:
     return is_whole and run.process.definition.trigger.type == "http.listen"
 
 
-def _suspects(node: StepNode, document: Document, failure: Failure) -> tuple[list[Path], str]:
+def _faults(node: StepNode, document: Document, failure: Failure) -> tuple[list[Path], str]:
     """Return the paths in a step's input that its error is about, and their problem."""
     details, value = failure.details or {}, document.value
     cause, column = details.get("cause"), details.get("column", "")
@@ -80,8 +88,9 @@ def _suspects(node: StepNode, document: Document, failure: Failure) -> tuple[lis
     return [], ""
 
 
-def _request_field(run: Run, node: StepNode, document: Document, path: Path, problem: str) -> str:
+def _request_field(run: Run, suspect: Suspect, path: Path) -> str:
     """Return the field of the request of which a path is a copy, or an empty string."""
+    node, document, problem = suspect.step, suspect.document, suspect.problem
     definition, body = run.process.definition, run.inputs[0].value
     source = request_paths.trace(definition.steps, node.path, path, document.id)
     if source is None:
