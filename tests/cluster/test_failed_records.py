@@ -63,7 +63,7 @@ def definitions():
     ]
     header = [row, upsert("orders")]
     values = {"id": "number", "ship_to": "customer.address"}
-    whole = [upsert("orders") | {"values": values}, *lines]
+    whole = [upsert("orders") | {"values": values, "partial": False}, *lines]
     rule = {"name": "the secret limit", "that": "amount > 0"}
     pay = {"id": "pay", "type": "http.request", "connection": "bank", "method": "POST"}
     processes = {

@@ -18,6 +18,7 @@ from molecule.expression.expression import Expressions, data_error
 from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.records import source_versions
+from molecule.model.runtime.failures.failure_causes import FailureCause
 from molecule.model.types.field_types import FieldTypes, unnest
 
 Row = dict[str, Any]
@@ -168,7 +169,7 @@ class RowSource:
                     f"{name}: this match column has no value, and null matches no row in SQL; "
                     "map a placeholder, as in `FIELD ?? 0`, or filter out such documents"
                 )
-                raise data_error(message, field=name)
+                raise data_error(message, field=name, column=name, cause=FailureCause.NULL_VALUE)
         if self.version and row.get(self.version) is None:
             message = f"{self.version}: {source_versions.why_invalid(None)}"
             raise data_error(message, field=self.version)

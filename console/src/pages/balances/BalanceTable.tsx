@@ -56,14 +56,19 @@ export function BalanceTable({ label, balance }: { label: string; balance: Balan
   ];
   const hasSkipped = balance.lines.some(({ role, filtered }) => role === "target" && filtered);
   return (
-    <><DataTable
-      label={label}
-      rows={rows}
-      rowKey={(row) => [row.role, row.step, row.system, row.in_totals].join()}
-      columns={columns}
-      empty={null}
-    />
-    {hasSkipped && <p className="card-body muted">A target leaves out a record that was already sent, or for which it has nothing to change.</p>}
+    <>
+      <DataTable
+        label={label}
+        rows={rows}
+        rowKey={(row) => [row.role, row.step, row.system, row.in_totals].join()}
+        columns={columns}
+        empty={null}
+      />
+      {hasSkipped && (
+        <p className="card-body muted">
+          A target leaves out a record that was already sent, or for which it has nothing to change.
+        </p>
+      )}
     </>
   );
 }

@@ -46,7 +46,14 @@ export function DeadLetterDialog({ deadLetter, onClose }: Props) {
   }
   return (
     <Dialog title="Dead letter" size="wide" onClose={onClose}>
-      <Notice tone="danger" title={isOfTrigger(deadLetter) ? "The trigger could not use this input" : `Failed in step ${deadLetter.step}`}>
+      <Notice
+        tone="danger"
+        title={
+          isOfTrigger(deadLetter)
+            ? "The trigger could not use this input"
+            : `Failed in step ${deadLetter.step}`
+        }
+      >
         <ErrorText text={deadLetter.error} execution={deadLetter.execution} />{" "}
         <span className="muted">
           (error class {deadLetter.error_class}, code {deadLetter.error_code})
@@ -159,7 +166,9 @@ function Document({ deadLetter, edit, onEdit }: DocumentProps) {
             )}
           </div>
           <JsonView label="Document" value={correctable(stored)} />
-          {cellsOf(stored) && <Facts items={{ "In the file": lineOf(stored) && <code>{lineOf(stored)}</code> }} />}
+          {cellsOf(stored) && (
+            <Facts items={{ "In the file": lineOf(stored) && <code>{lineOf(stored)}</code> }} />
+          )}
           {redriven && <h3>As edited for the repair</h3>}
           {redriven && <JsonView label="Edited document" value={redriven.value} />}
         </>

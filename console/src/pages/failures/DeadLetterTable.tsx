@@ -63,7 +63,18 @@ export function DeadLetterTable({ filter, state, download }: Props) {
     </EmptyList>
   );
   return (
-    <Card flush title={rows.length ? count : ""} actions={rows.length > 0 && <>{download}{actions}</>}>
+    <Card
+      flush
+      title={rows.length ? count : ""}
+      actions={
+        rows.length > 0 && (
+          <>
+            {download}
+            {actions}
+          </>
+        )
+      }
+    >
       <Paged query={query}>
         {() => (
           <DataTable
@@ -76,7 +87,9 @@ export function DeadLetterTable({ filter, state, download }: Props) {
                 header: "Record",
                 cell: (row) => (
                   <span className={styles.record}>
-                    <Guarded text={row.record || (row.next_step && placeOf(row.next_step)) || "–"} />
+                    <Guarded
+                      text={row.record || (row.next_step && placeOf(row.next_step)) || "–"}
+                    />
                   </span>
                 ),
               },
@@ -115,9 +128,7 @@ export function DeadLetterTable({ filter, state, download }: Props) {
           <DeadLetterDialog deadLetter={inspected} onClose={() => inspect(undefined)} />
         </SiteSharing>
       )}
-      {corrected && (
-<Corrections ids={corrected} onClose={() => correct(undefined)} />
-      )}
+      {corrected && <Corrections ids={corrected} onClose={() => correct(undefined)} />}
     </Card>
   );
 }

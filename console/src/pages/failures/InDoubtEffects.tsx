@@ -72,9 +72,8 @@ function Evidence({ execution, doubt }: Props) {
         </p>
         <Facts
           items={{
-            [doubt.record ? "Record" : "Record (or first of a batch)"]: record && !isWithheld(record) && (
-              <Guarded text={record} />
-            ),
+            [doubt.record ? "Record" : "Record (or first of a batch)"]: record &&
+              !isWithheld(record) && <Guarded text={record} />,
             Target: isWithheld(doubt.target) ? (
               <span className="muted">
                 Needs the site's opt-in <code>payloads</code>

@@ -94,8 +94,11 @@ function ResolveDialog({ execution, doubts, onClose }: Props & { onClose: () => 
   const ageMs = Math.max(0, ...doubts.map((doubt) => now - doubt.sent_after_ms));
   const isVerifiable = doubts.every((doubt) => doubt.verifiable);
   const subject = doubts.length > 1 ? plural(doubts.length, "effect") : `step ${doubts[0]?.step}`;
-  const records = doubts.map((doubt) => recordOf(doubt, execution)).filter((name) => name && !isWithheld(name));
-  const label = doubts.length > 1 ? "Records" : doubts[0]?.record ? "Record" : "Record (or first of a batch)";
+  const records = doubts
+    .map((doubt) => recordOf(doubt, execution))
+    .filter((name) => name && !isWithheld(name));
+  const label =
+    doubts.length > 1 ? "Records" : doubts[0]?.record ? "Record" : "Record (or first of a batch)";
   const answers = chosen && doubts.map((doubt) => ({ effect: doubt.effect_key, answer: chosen }));
   return (
     <ActionDialog
@@ -114,7 +117,10 @@ function ResolveDialog({ execution, doubts, onClose }: Props & { onClose: () => 
     >
       {records.length > 0 && (
         <p>
-          {label}: <strong><Guarded text={records.join("; ")} /></strong>
+          {label}:{" "}
+          <strong>
+            <Guarded text={records.join("; ")} />
+          </strong>
         </p>
       )}
       <Target {...{ execution, doubts }} />

@@ -57,7 +57,11 @@ export function splitAtExecutions(message: string, own?: string) {
  * A record without a key, or in a batch, has just its position in its list.
  */
 export function recordOf(
-  { effect_key: key, document, record }: Pick<Schema<"Doubt">, "effect_key" | "document" | "record">,
+  {
+    effect_key: key,
+    document,
+    record,
+  }: Pick<Schema<"Doubt">, "effect_key" | "document" | "record">,
   execution: Pick<Execution, "track" | "site">,
 ): string {
   if (record && !/^[[(]/.test(record)) return record;

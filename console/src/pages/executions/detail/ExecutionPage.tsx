@@ -78,7 +78,12 @@ function Details({ execution }: { execution: Execution }) {
           Dead letters <Badge>{formatCount(deadLetters)}</Badge>
         </>
       ),
-      content: <DeadLetterTable filter={{ execution: execution.part_of || execution.id }} download={<DownloadRejectedRows execution={execution} />} />,
+      content: (
+        <DeadLetterTable
+          filter={{ execution: execution.part_of || execution.id }}
+          download={<DownloadRejectedRows execution={execution} />}
+        />
+      ),
     },
     hasTimeline &&
       hasChildren && {

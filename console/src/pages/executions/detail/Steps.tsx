@@ -73,7 +73,10 @@ export function Steps({ execution }: { execution: Execution }) {
   const steps = new Map(
     summary.data?.items.map((item): [string, Totals] => {
       const line = targets.find(({ step, filtered }) => step === item.step && filtered);
-      return [item.step, { ...item, leftOut: line && { count: line.filtered, sent: line.delivered } }];
+      return [
+        item.step,
+        { ...item, leftOut: line && { count: line.filtered, sent: line.delivered } },
+      ];
     }),
   );
   const stoppedAt = [...steps.values()].findLast(({ state }) => state !== "completed")?.step;

@@ -27,7 +27,8 @@ export const patternOf = ({ kind }: DocumentField) => PATTERNS[kind];
 /** Return the rows in source order, given dead letters that are listed newest first. */
 export function rowsOf(deadLetters: Row["deadLetter"][]): Row[] {
   // The unreadable rows of a watched file belong to its trigger, and the others to its execution.
-  const sourceOf = (one: Row["deadLetter"]) => `${one.process}/${factsOf(one).file ?? one.execution}`;
+  const sourceOf = (one: Row["deadLetter"]) =>
+    `${one.process}/${factsOf(one).file ?? one.execution}`;
   const sources = deadLetters.map(sourceOf).reverse();
   const fileOrder = (one: Row["deadLetter"]) => sources.indexOf(sourceOf(one));
   return deadLetters
