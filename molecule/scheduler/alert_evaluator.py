@@ -18,10 +18,10 @@ from molecule.model.alerting.alert_catalog import ALERTS, Alert
 from molecule.model.alerting.conditions import (
     Aggregation,
     Always,
-    Condition,
     CounterIncrease,
     lookback_s,
 )
+from molecule.model.alerting.problems import ProblemName
 from molecule.scheduler.alert_conditions import (
     Labels,
     MetricHistory,
@@ -117,7 +117,7 @@ class AlertEvaluator:
                 candidate
                 for id_, candidate in active.items()
                 if id_ not in firing
-                and (led_s >= KEEP_S or _needs_only_local_metrics(candidate.alert.condition))
+                and (led_s >= KEEP_S or _needs_only_local_metrics(candidate.alert))
                 and now_s - self._since_s[id_] >= candidate.alert.for_s
             ],
             resolved=[
@@ -150,13 +150,15 @@ def alert_id(name: str, labels: Labels) -> str:
     return hashlib.sha256(text.encode()).hexdigest()[:_ID_LENGTH]
 
 
-def _needs_only_local_metrics(condition: Condition) -> bool:
-    """Return whether a new leader can evaluate `condition` before other nodes have reported.
+def _needs_only_local_metrics(alert: Alert) -> bool:
+    """Return whether a new leader can evaluate `alert` before other nodes have reported.
 
     Such conditions are evaluated at once. If they waited too, leader changes less than a minute
     apart would never raise an alert.
     """
-    return isinstance(condition, CounterIncrease) and condition.fold is Aggregation.MOST
+    condition = alert.condition
+    is_maximum = isinstance(condition, CounterIncrease) and condition.fold is Aggregation.MOST
+    return is_maximum or alert.name in ProblemName
 
 
 def _is_resolved(fired: AlertInstance, *, clear_for_s: float, led_for_s: float) -> bool:

@@ -175,9 +175,11 @@ def report(
     """Print a bulk action with the results of `repairs`. Return 1 if an item was rejected."""
     with polling_accepted_work(f"molecule bulk items {progress.get('id')}"):
         results = repair_results.follow(cluster, repairs)
-    shown: Mapping[str, Any] = {**progress, **results}
+    shown: dict[str, Any] = {**progress, **results}
+    if repairs:
+        shown["results"] = results
     if repairs and shared.output == "table":
-        shown = {name: value for name, value in shown.items() if name != "done"}
+        shown = {name: value for name, value in shown.items() if name not in ("done", "results")}
     output.show(shown, form=shared.output)
     if progress["refused"]:
         output.print_status(f"for the reasons, see: molecule bulk items {progress['id']}")

@@ -69,6 +69,10 @@ def backup(
             view = _take_backup(cluster, view, within_s=within_s)
     if not view["name"]:
         output.print_status("there is no backup yet")
+    if view.get("is_missing"):
+        output.print_status(f"{view['name']} is no longer in the backup location")
+    if view.get("failure"):
+        output.print_status(f"the last attempt failed on {view['failure']}")
     if view["name"] or shared.output != "table":
         output.show(view, form=shared.output)
 

@@ -1,6 +1,5 @@
 """The `molecule cluster` commands: cluster status, membership, backup and recovery."""
 
-from collections.abc import Sequence
 from typing import TYPE_CHECKING, Annotated, Any, Final
 
 from cyclopts import App, Parameter
@@ -23,7 +22,7 @@ if TYPE_CHECKING:
         LearnerShape,
         Maintenance,
     )
-    from molecule.model.responses.alerts import AlertShape
+    from molecule.model.responses.attention import AttentionShape
 
 _LAZY_COMMANDS: Final = (
     (
@@ -112,18 +111,23 @@ _Node = Annotated[str, Parameter(help="Name of the node.")]
 
 @app.command
 def status(*, expired_certificate_ok: ExpiredOk = False, shared: CommonOptions = SHARED) -> None:
-    """Show the leader, nodes, execution counts, and how many voter failures are tolerated."""
+    """Show the leader, nodes, execution counts, and what needs attention."""
     with shared.cluster(allow_expired=expired_certificate_ok) as cluster:
         response = cluster.request(routes.GET_CLUSTER.request("show the cluster"))
         view = response.value
+        attention = _attention(cluster)
         if shared.output != "table":
-            output.show(view, form=shared.output)
+            output.show({**view, "attention": attention}, form=shared.output)
             return
         output.print_fields({**_summary(view), **_links(cluster, view)})
         if view.get("standby"):
             standby.print_lag(cluster)
     print()
     output.print_table(view["nodes"], node_columns(view["nodes"]))
+    print()
+    print(attention["summary"] if attention else "This node cannot report what needs attention")
+    for item in attention["items"] if attention else ():
+        print(f"- {item['title']}. {item['text']}. See: {item['command']}")
 
 
 app.command(postmortem)
@@ -170,6 +174,13 @@ def transfer(node: _Node = "", *, shared: CommonOptions = SHARED) -> None:
     shared.request_and_print(routes.TRANSFER_LEADERSHIP.request("transfer", body={"to": node}))
 
 
+def _attention(cluster: ClusterClient) -> "AttentionShape | None":
+    try:
+        return cluster.request(routes.GET_ATTENTION.request("list what needs attention")).value
+    except Failure:
+        return None  # The node is in recovery mode, or has not been upgraded yet.
+
+
 def _links(cluster: ClusterClient, view: "ClusterShape") -> dict[str, str]:
     """Return a line about a hub's sites or a site's link, which only the leader knows."""
     if view.get("role", "standalone") == "standalone" or not view["leader"]:
@@ -205,29 +216,7 @@ def _summary(view: "ClusterShape") -> dict[str, Any]:
                 "unaccounted": view["conservation_gap"],
             }
         ),
-        **_alerts(view.get("alerts", ())),
-        **_held(view.get("held_processes", 0)),
     }
-
-
-def _held(processes: int) -> dict[str, str]:
-    if not processes:
-        return {}
-    return {
-        "held": (
-            f"{output.pluralize(processes, 'process')} since a restore; see: molecule cluster held"
-        )
-    }
-
-
-def _alerts(firing: "Sequence[AlertShape]") -> dict[str, str]:
-    descriptions = [
-        " ".join([alert["name"], *(f"{name}={value}" for name, value in alert["labels"].items())])
-        for alert in firing
-    ]
-    return (
-        {"alerts": f"{', '.join(descriptions)}; see: molecule alert list"} if descriptions else {}
-    )
 
 
 def _maintenance(maintenance: "Maintenance") -> dict[str, str]:

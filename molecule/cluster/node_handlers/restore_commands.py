@@ -287,7 +287,15 @@ def _release_execution(
 
 
 def record_backup(state: ClusterState, command: wire.RecordBackup, changes: Changes) -> Outcome:
-    """Record the latest backup, for scheduling the next one and for status reports."""
+    """Record the latest backup, a failed attempt, or whether the latest backup still exists."""
+    if command.failure:
+        changes.dirty.mark("header", "")
+        state.backup = replace(state.backup, failure=command.failure, failed_at_ms=state.time_ms)
+        return Applied()
+    if command.presence.name and command.presence.name == state.backup.name:
+        changes.dirty.mark("header", "")
+        state.backup = replace(state.backup, is_missing=command.presence.is_missing)
+        return Applied()
     if not command.name:
         return Rejected("invalid", {"field": "name"})
     changes.dirty.mark("header", "")

@@ -26,6 +26,8 @@ FIELDS: Final[dict[str, int]] = {
     "Awaited.sent": 13,
     "ClaimWrites.lands_within_ms_max": 13,
     "ImportRecords.reconciled": 13,
+    "RecordBackup.failure": 13,
+    "RecordBackup.presence": 13,
     "RecordKey.equal_request": 13,
     "RecordVersion.fields": 13,
     "SetCredential.from_ledger": 13,

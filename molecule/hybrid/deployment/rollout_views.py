@@ -14,6 +14,7 @@ from molecule.hybrid.recovery import missing_credentials, rollout_overlay
 from molecule.model.errors import NoLeader, NotFound
 from molecule.model.hybrid import deployment
 from molecule.model.hybrid.deployment import (
+    HAS_RELEASE,
     Active,
     CredentialStamp,
     Problem,
@@ -126,11 +127,22 @@ class RolloutViews:
         if environment.is_held(site) or (ledger and ledger.hold):
             return "held"
         state = environment.progress(site).state
+        if state == "deployed" and self._lacks_credential(environment, site, ledger):
+            return "undelivered"
         if state in ("deployed", "refused"):
             return state
         if site not in self._context.calls.links:
             return "offline"
         return "deploying" if environment.reaches(site) else "waiting"
+
+    def _lacks_credential(
+        self, environment: AttachedEnvironment, site: str, ledger: site_holds.Ledger | None
+    ) -> bool:
+        seen, kept = environment.observations[site], ledger.kept_credentials if ledger else {}
+        return any(
+            _credential_state(seen, name, each) == "pending" and kept.get(name) != each.stamp
+            for name, each in self._reconciler.credentials.stamps(environment.name, site).items()
+        )
 
     def _site_view(self, environment: AttachedEnvironment, site: str) -> dict[str, Any]:
         ledger = self._context.records.all(site_holds.LEDGERS).get(f"{site}/{environment.name}")
@@ -197,7 +209,7 @@ def process_states(
     """Return the state of each process at a site, given its desired and its actual version."""
     behind = {process for process, (desired, actual) in versions.items() if desired != actual}
     if site_state != "refused" or not behind:
-        return dict.fromkeys(versions, site_state)
+        return dict.fromkeys(versions, "deployed" if site_state in HAS_RELEASE else site_state)
     # Unless the site has confirmed all other changes, it may lack new settings of the others.
     others = "deployed" if problem and problem.code == "process_unsupported" else "unchanged"
     return {process: "refused" if process in behind else others for process in versions}

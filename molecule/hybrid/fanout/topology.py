@@ -8,7 +8,7 @@ from molecule.hybrid.feature_interface import HybridContext
 from molecule.hybrid.moves import dropped_sites
 from molecule.hybrid.records import SITES
 from molecule.model.errors import Conflict, MoleculeError, NotFound, SiteRequired
-from molecule.model.hybrid.deployment import READ_ROLLOUT, RolloutQuery
+from molecule.model.hybrid.deployment import HAS_RELEASE, READ_ROLLOUT, RolloutQuery
 from molecule.model.hybrid.link_call_types import HUB
 from molecule.model.naming.ids import ProcessName
 from molecule.model.operations.connections import OVERRIDE_CONNECTION
@@ -93,7 +93,7 @@ class Topology:
             rollout = await self._context.calls.call_leader(READ_ROLLOUT, query)
         except MoleculeError:
             return others
-        confirmed = {one["site"] for one in rollout.view["sites"] if one["state"] == "deployed"}
+        confirmed = {one["site"] for one in rollout.view["sites"] if one["state"] in HAS_RELEASE}
         return [name for name in others if name not in confirmed]
 
     def using(self, environment: str, connection: str) -> list[str]:

@@ -7,6 +7,7 @@ from typing import Final
 
 from molecule.hybrid.fanout.replies import Json, tagged
 from molecule.model.hybrid.link_call_types import HUB
+from molecule.model.runtime.bulk_actions import UNCHECKED
 
 _OUTCOMES: Final = ("completed", "failed", "cancelled")
 _SAMPLES_MAX: Final = 20
@@ -63,6 +64,10 @@ def bulk(views: Mapping[str, Json]) -> Json:
         states = {part.get("state") for part in parts}
         total["state"] = next((one for one in ("running", "stopped") if one in states), "done")
         total["refusals"] = dict(sum((Counter(part.get("refusals")) for part in parts), Counter()))
+        if any("results" in part for part in parts):
+            # A site of the previous release reports no results.
+            results = (Counter(x.get("results", {UNCHECKED: x.get("done", 0)})) for x in parts)
+            total["results"] = dict(sum(results, Counter()))
         ended_at_ms = max(part.get("ended_at_ms", 0) for part in parts)
         return total | {"ended_at_ms": 0 if "running" in states else ended_at_ms}
     for name, count in (("kinds", None), ("samples", _SAMPLES_MAX)):

@@ -10,6 +10,7 @@ from molecule.hybrid.moves import dropped_sites
 from molecule.hybrid.moves.hub_planner import HubPlanner
 from molecule.hybrid.records import SITES
 from molecule.model.hybrid.deployment import (
+    HAS_RELEASE,
     READ_ROLLOUT,
     REFUSALS_WITHOUT_STATUS,
     RolloutQuery,
@@ -97,7 +98,7 @@ def unconfirmed(
 
 
 def _may_lag(row: View, process: str) -> bool:
-    if row["state"] == "deployed":
+    if row["state"] in HAS_RELEASE:
         return False
     # A new leader knows nothing about the sites that have not connected to it.
     if row["age_ms"] is None or row["error_code"] in REFUSALS_WITHOUT_STATUS:

@@ -6,7 +6,7 @@ from typing import Any, Final
 
 from molecule.hybrid.site_table import cell_text
 from molecule.hybrid.site_table.columns import ABSENT, Column, Columns
-from molecule.model.hybrid.deployment import REFUSALS_WITHOUT_STATUS
+from molecule.model.hybrid.deployment import HAS_RELEASE, REFUSALS_WITHOUT_STATUS
 from molecule.node.moves import site_holds
 
 _Json = Mapping[str, Any]
@@ -85,7 +85,7 @@ class RowBuilder:
             source = "unused"
         else:
             # Until the site has the deployment, it does not name the values that it has set itself.
-            is_known = is_new or state == "missing" or rollout["state"] == "deployed"
+            is_known = is_new or state == "missing" or rollout["state"] in HAS_RELEASE
             source = "missing" if is_known else "unknown"
         return {"source": source, "delivery": None, "error": error}
 

@@ -26,6 +26,9 @@ _ENTRIES_MAX: Final = 10_000
 _Requirements = Annotated[dict[_Text, tuple[_Text, ...]], Field(max_length=_ENTRIES_MAX)]
 """The extras and extensions that each process needs."""
 
+HAS_RELEASE: Final = ("deployed", "undelivered")
+"""The states of a site that runs the current release. With `undelivered`, it lacks a credential."""
+
 
 class Problem(LinkMessage):
     """The reason why a site did not carry out a change."""

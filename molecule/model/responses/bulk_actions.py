@@ -54,6 +54,9 @@ class BulkShape(FromSite, Combined, AppliedAtSites):
     `samples`, `effects` (the possible consequences), `mentioned` (the items in `effects`) and
     `skippable` (the steps that the option `skip` accepts). In a started action, `state` is
     `running`, `done` or `stopped`, and each item is `done`, `refused` or still `open`.
+
+    For a retry, a redrive or a repair, `done` means only that an item was started. `results` counts
+    these by their `result`, or as `purged`, or as `unchecked` until a later request.
     """
 
     action: Metadata[str]
@@ -76,6 +79,7 @@ class BulkShape(FromSite, Combined, AppliedAtSites):
     stopped_by: NotRequired[Metadata[str]]
     samples: NotRequired[list[BulkSample]]
     refusals: NotRequired[Metadata[dict[str, int]]]
+    results: NotRequired[Metadata[dict[str, int]]]
     ended_at_ms: NotRequired[Metadata[int]]
 
 

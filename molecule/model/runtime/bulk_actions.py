@@ -42,6 +42,10 @@ RESENDING: Final = (
 )
 ITEMS_MAX: Final = 10_000
 """The maximum number of items in one bulk action. Further items need a follow-up action."""
+PURGED: Final = "purged"
+"""Counts the started items whose result is no longer in the history."""
+UNCHECKED: Final = "unchecked"
+"""Counts the started items whose result a later request will report."""
 
 
 class RepairResult(StrEnum):

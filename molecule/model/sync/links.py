@@ -64,6 +64,13 @@ class State(StrEnum):
     IGNORED = "ignored"
 
 
+NEEDS_PERSON: Final = (
+    *(State.CONFLICT, State.AMBIGUOUS, State.IN_DOUBT, State.REFUSED),
+    *(State.HELD_UPDATE, State.HELD_DELETE),
+)
+"""The states that only an answer, an approval or a change in one of the systems ends."""
+
+
 class WriteKind(StrEnum):
     """The kind of a write to one side."""
 

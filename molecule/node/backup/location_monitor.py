@@ -1,9 +1,9 @@
-"""Detect a cluster that has started empty although its backups exist."""
+"""Detect a backup that is gone, and a cluster that has started empty although backups exist."""
 
 import asyncio
 import os
 import time
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Final
 
@@ -22,6 +22,8 @@ _log = structlog.get_logger()
 
 _CHECK_INTERVAL_S: Final = 1.0
 _SCAN_INTERVAL_S: Final = 300.0
+_FOLDER_INTERVAL_S: Final = 5.0
+"""How often a folder is checked for the last backup. A bucket is checked with each scan."""
 _SCAN_TIMEOUT_S: Final = 240.0
 
 
@@ -46,12 +48,18 @@ class LocationMonitor:
         """Check at the start, after each backup and every few minutes, until cancelled."""
         data = Path(self._config.data)
         receipt = await asyncio.to_thread(restore_receipt.read, data)
-        last_backup, scan_at_s = "", 0.0
+        last_backup, scan_at_s, presence_at_s = "", 0.0, 0.0
         while (settings := self._config.backup) is not None:
             await asyncio.sleep(_CHECK_INTERVAL_S)
             # A replica that is behind does not know the cluster's latest members and generation.
             if self._age_s() is None or not self._backups.identity().directory_ids:
                 continue
+            if time.monotonic() >= presence_at_s:
+                await self._guarded(settings, self._backups.check_presence)
+                is_bucket = "://" in settings.to
+                presence_at_s = time.monotonic() + (
+                    _SCAN_INTERVAL_S if is_bucket else _FOLDER_INTERVAL_S
+                )
             state = self._state()
             if state.backup.name == last_backup and time.monotonic() < scan_at_s:
                 continue
@@ -61,17 +69,22 @@ class LocationMonitor:
             was_restored = state.generation.number > 0
             is_skipped = restore_receipt.is_skipped(os.environ, receipt, was_restored=was_restored)
             self._metrics.restore_skipped.set(is_skipped)
-            try:
-                async with asyncio.timeout(_SCAN_TIMEOUT_S):
-                    await self.scan(settings)
-            # boundary: an unreadable location must not stop a voter
-            except Exception as error:  # noqa: BLE001
-                _log.warning(
-                    "backups_not_scanned",
-                    reason=str(error) or "timeout",
-                    to=settings.to,
-                    exc_info=logs.if_unexpected(error),
-                )
+            await self._guarded(settings, self.scan)
+
+    async def _guarded(
+        self, settings: BackupSettings, check: Callable[[BackupSettings], Awaitable[None]]
+    ) -> None:
+        try:
+            async with asyncio.timeout(_SCAN_TIMEOUT_S):
+                await check(settings)
+        # boundary: an unreadable location must not stop a voter
+        except Exception as error:  # noqa: BLE001
+            _log.warning(
+                "backups_not_scanned",
+                reason=str(error) or "timeout",
+                to=settings.to,
+                exc_info=logs.if_unexpected(error),
+            )
 
     async def scan(self, settings: BackupSettings) -> None:
         """Count and log the backups that another cluster of the same name has written."""

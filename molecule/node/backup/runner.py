@@ -66,6 +66,9 @@ _RETRY_DELAY_S: Final = 60.0
 _TAKEOVER_DELAY_S: Final = 1_800.0
 """The minimum delay before the next voter steps in, since a large backup takes a long time."""
 
+_REPORT_WITHIN_S: Final = 3.0
+_FAILURE_LENGTH_MAX: Final = 500
+
 _FLUSH_POLL_S: Final = 0.02
 _FLUSH_TIMEOUT_S: Final = 60.0
 
@@ -189,8 +192,32 @@ class BackupRunner:
                 to=settings.to,
                 exc_info=logs.if_unexpected(error),
             )
+            # A backup that a lost reply has left in doubt may have been recorded.
+            if not isinstance(error, OutcomeUnknown):
+                cause = str(error) or type(error).__name__
+                await self._report(failure=f"{self._config.id}: {cause}"[:_FAILURE_LENGTH_MAX])
             return error if isinstance(error, MoleculeError) else Unavailable(str(error))
         return None
+
+    async def check_presence(self, settings: BackupSettings) -> None:
+        """Record whether the last backup still exists. Only its writer may have its folder."""
+        last = self._state().backup
+        if last.node != self._config.id:
+            return
+        is_missing = last.name not in await destinations.open_destination(settings).list_names()
+        if is_missing != last.is_missing:
+            presence = c.RecordBackup.Presence(name=last.name, is_missing=is_missing)
+            await self._report(presence=presence)
+
+    async def _report(
+        self, *, failure: str = "", presence: c.RecordBackup.Presence | None = None
+    ) -> None:
+        """Record a problem if a leader is reachable. The next attempt or check reports it again."""
+        record = c.RecordBackup(node=self._config.id, failure=failure, presence=presence)
+        with contextlib.suppress(MoleculeError):
+            await self._forwarder.propose_with_retry(
+                [c.Command(version=1, record_backup=record)], within_s=_REPORT_WITHIN_S
+            )
 
     async def request_backup(self, *, within_s: float) -> None:
         """Start a backup for an operator and wait up to `within_s` seconds for it.

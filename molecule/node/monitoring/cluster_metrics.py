@@ -19,7 +19,8 @@ from molecule.cluster.rules.scheduling import quotas
 from molecule.cluster.state import collection_timers
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.execution import Execution
-from molecule.cluster.views import site_outbox_views
+from molecule.cluster.views import problem_views, site_outbox_views
+from molecule.model.alerting.problems import ProblemName
 from molecule.model.errors import DiskFailed, MoleculeError, StorageFull
 from molecule.model.runtime.execution_states import ACTIVE, PARKED, ExecutionState, WaitReason
 from molecule.node.access.payloads.declared_queues import DeclaredNames
@@ -36,6 +37,14 @@ from molecule.telemetry.metrics.node_metrics import NodeMetrics
 from molecule.wire.v1 import peer_pb2 as p
 
 _GAP_SHOWN_MS: Final = 86_400_000
+_PROBLEM_GAUGES: Final = {
+    ProblemName.NODE_DOWN: "nodes_down",
+    ProblemName.WORK_HELD: "held",
+    ProblemName.PROCESS_PAUSED: "paused",
+    ProblemName.BACKUP_FAILED: "backup_failed",
+    ProblemName.BACKUP_MISSING: "backup_missing",
+}
+"""The field of `ClusterGauges` for each problem. A paused trigger has its state as a gauge."""
 _EVERY_S: Final = 1.0
 _RECENT_MS: Final = 3_600_000
 _DEAD_LETTERS_EVERY_S: Final = 15.0
@@ -228,11 +237,20 @@ class ClusterMetricsCollector:
             letters={tuple(labels): count for *labels, count, _ in self._open_dead_letters},
             letters_oldest_s=letters_oldest_s,
             letters_recent=self._recent_dead_letters,
+            **_problem_gauges(state),
             voters={("up",): alive, ("down",): max(0, voters - alive)},
             standby_waiting={(): standby_protection.waiting(state)},
             standby_protection={(standby_protection.mode(state),): 1},
             lags={(peer,): entries for peer, entries in self._group.lags().items()},
         )
+
+
+def _problem_gauges(state: ClusterState) -> dict[str, dict[Labels, float]]:
+    gauges: dict[str, dict[Labels, float]] = {name: {} for name in _PROBLEM_GAUGES.values()}
+    for problem in problem_views.find_problems(state):
+        if name := _PROBLEM_GAUGES.get(problem.name):
+            gauges[name][tuple(problem.labels.values())] = 1
+    return gauges
 
 
 def _environment_stats(

@@ -10,6 +10,7 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.views import (
     core_views,
     override_views,
+    problem_views,
 )
 from molecule.config import NodeConfig
 from molecule.model.errors import NotFound
@@ -72,6 +73,12 @@ class ClusterQueries:
             "nodes": self._all_nodes(),
             **counts,
             "alerts": visible_alerts(state, include_resolved=False),
+            "problems": [
+                problem._asdict()
+                for problem in problem_views.find_problems(state)
+                # Every caller sees the nodes.
+                if "peer" in problem.labels or visibility.includes_labels(problem.labels)
+            ],
             "held_processes": sum(
                 deployment.held is not None and visibility.includes(*name)
                 for name, deployment in state.deployments.items()

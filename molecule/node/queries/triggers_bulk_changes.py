@@ -6,12 +6,10 @@ from typing import Final
 from molecule.access import policy
 from molecule.access.grants import Resource
 from molecule.cluster.lifecycle.deadline_breaches import schedule_group_id
-from molecule.cluster.rules.scheduling import run_queues
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.records.operator_controls import BulkAction, ChangeRecord
 from molecule.cluster.views import override_views
 from molecule.model.errors import InvalidInput, NotFound
-from molecule.model.naming.ids import ExecutionId
 from molecule.model.operations.administration.cluster import LIST_CHANGES
 from molecule.model.operations.dead_letters import (
     GET_BULK_ACTION,
@@ -20,7 +18,6 @@ from molecule.model.operations.dead_letters import (
 )
 from molecule.model.operations.tables_queues_triggers import GET_TRIGGER, LIST_TRIGGERS
 from molecule.model.runtime.bulk_actions import DONE, REPAIRING_ACTIONS, RepairResult
-from molecule.model.runtime.execution_states import ExecutionState
 from molecule.node.access import visibility
 from molecule.node.access.payloads.declared_queues import UNDECLARED, DeclaredNames
 from molecule.node.access.payloads.payload_guard import READ_PAYLOADS
@@ -30,6 +27,7 @@ from molecule.node.clocks.time_slices import in_slices
 from molecule.node.operation_handlers import View, handles_read
 from molecule.node.queries.executions import search as execution_search
 from molecule.node.queries.list_pages import page_of
+from molecule.node.queries.repair_results import Budget, RepairResults
 
 Read = Callable[[Mapping[str, str]], Awaitable[View]]
 
@@ -60,8 +58,7 @@ class OperatorControlQueries:
         self._locator = locator
         self._processes = processes
         self._record_name = record_name
-        self._execution = execution
-        self._has_left_out_all = has_left_out_all
+        self._results = RepairResults(state, execution, has_left_out_all)
         self._page_size_max = page_size_max
 
     @handles_read(LIST_TRIGGERS)
@@ -92,8 +89,15 @@ class OperatorControlQueries:
     @handles_read(LIST_BULK_ACTIONS)
     async def _bulks(self, _name: str, _query: Mapping[str, str]) -> View:
         bulks = list(reversed(self._state().controls.bulks.values()))
-        items = [override_views.bulk_view(bulk) for bulk in bulks if await self._is_visible(bulk)]
+        budget = Budget()
+        items = [await self._view(bulk, budget) for bulk in bulks if await self._is_visible(bulk)]
         return {"items": items, "next": None}
+
+    async def _view(self, bulk: BulkAction, budget: Budget) -> View:
+        view = override_views.bulk_view(bulk)
+        if bulk.action not in REPAIRING_ACTIONS:
+            return view
+        return {**view, "results": await self._results.count(bulk, budget)}
 
     async def _is_visible(self, bulk: BulkAction) -> bool:
         return not visibility.is_limited() or all(
@@ -103,15 +107,17 @@ class OperatorControlQueries:
 
     @handles_read(GET_BULK_ACTION)
     async def _bulk(self, name: str, _query: Mapping[str, str]) -> View:
+        return await self._view(self._find(name), Budget())
+
+    def _find(self, name: str) -> BulkAction:
         bulk = self._state().controls.bulks.get(name)
         if bulk is None:
             raise NotFound(f"bulk action {name} does not exist or is no longer retained")
-        return override_views.bulk_view(bulk)
+        return bulk
 
     @handles_read(LIST_BULK_ITEMS)
     async def _items(self, name: str, query: Mapping[str, str]) -> View:
-        await self._bulk(name, {})
-        bulk = self._state().controls.bulks[name]
+        bulk = self._find(name)
         after = (
             execution_search.int_parameter(query, "cursor", default=0) if query.get("cursor") else 0
         )
@@ -120,32 +126,12 @@ class OperatorControlQueries:
         for item in page:
             is_owed = item["detail"] and item["outcome"] != DONE
             is_repair = item["outcome"] == DONE and bulk.action in REPAIRING_ACTIONS
-            if is_repair and (result := await self._result(item["execution"])):
+            if is_repair and (result := await self._results.of_execution(item["execution"])):
                 item["result"] = result.value
                 is_owed = result in (RepairResult.FAILED_AGAIN, RepairResult.WAITING)
             if is_owed and (record := await self._record_name(item["item"])):
                 item["record"] = record
         return {"items": page, "next": following}
-
-    async def _result(self, name: str) -> RepairResult | None:
-        """Return what an item's execution has achieved, or None if it was purged."""
-        if not name:
-            return RepairResult.CLOSED
-        state = self._state()
-        if (live := state.executions.get(ExecutionId(name))) is not None:
-            is_paused = run_queues.is_paused(state, live.environment, live.process)
-            is_ready = live.state is ExecutionState.PENDING and live.ready_serial and not is_paused
-            is_running = is_ready or live.state is ExecutionState.ASSIGNED
-            return RepairResult.RUNNING if is_running else RepairResult.WAITING
-        try:
-            view = await self._execution(name, {})
-        except NotFound:
-            return None
-        if view["state"] != ExecutionState.COMPLETED or view["dead_letters"]:
-            return RepairResult.FAILED_AGAIN
-        if view.get("caught_errors"):
-            return RepairResult.ERROR_CAUGHT
-        return RepairResult.CLOSED if await self._has_left_out_all(name) else RepairResult.ARRIVED
 
     @handles_read(LIST_CHANGES)
     async def _changes(self, _name: str, query: Mapping[str, str]) -> View:

@@ -19,6 +19,7 @@ from molecule.hybrid.local_api import ApiService
 from molecule.hybrid.relay.hub_relay import HubRelay
 from molecule.model.codec import lossless_json
 from molecule.model.errors import MoleculeError, NotFound, OutcomeUnknown, Unavailable
+from molecule.model.operations.administration.cluster import GET_ATTENTION
 from molecule.model.operations.declaration.base import SIGNED_IN, Operation
 from molecule.model.operations.declaration.placement import Local
 from molecule.model.operations.gateway import (
@@ -37,6 +38,7 @@ from molecule.node.access.payloads import reveals
 from molecule.node.access.request_guard import RequestGuard
 from molecule.node.actions.executions.bulk_runner import BulkRunner
 from molecule.node.actions.router import ActionRouter
+from molecule.node.attention.reader import AttentionReader
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.monitoring.scrape_cache import ScrapeCache
 from molecule.node.notifications.notifier import Notifier
@@ -170,6 +172,8 @@ class GatewayService:
 
     async def read(self, request: d.ReadRequest) -> d.ReadReply:
         """Return a resource as JSON."""
+        if request.resource == GET_ATTENTION.name:
+            return await self._attention(request)
         if request.credentials.site and self._relay is not None:
             async with self._while_current():
                 return await self._relay.read(request)
@@ -207,6 +211,11 @@ class GatewayService:
             view = await self._guard.run(call, lambda _actor: self._read(request, reply))
         reply.json = lossless_json.dumps({**view, "stale_view": stale_view} if stale_view else view)
         return reply
+
+    async def _attention(self, request: d.ReadRequest) -> d.ReadReply:
+        call = ApiCall(GET_ATTENTION, "", {}, request.credentials)
+        view = await self._guard.run(call, AttentionReader(self.entry.read, request).account)
+        return d.ReadReply(json=lossless_json.dumps(view), age_ms=self._age_ms())
 
     def _allows_stale(self, operation: Operation, request: d.ReadRequest) -> bool:
         if operation.diagnostic:

@@ -168,7 +168,7 @@ def gate_causes(state: ClusterState, execution_id: str) -> Iterator[Cause]:
             "open_until_ms": connection.open_until_ms,
         }
         cause = (
-            f"{name} is unreachable"
+            f"{name} keeps failing or refusing calls"
             if connection.is_in_outage
             else f"too many calls to {name} failed"
         )

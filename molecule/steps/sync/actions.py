@@ -146,7 +146,8 @@ class ActionRunner:
             await run.check(record, side, command["ids"])
         elif action is Action.ANSWER:
             answer = Answer(command["answer"])
-            await run.answer(record, side, command["ids"][0], answer, command["candidate"])
+            own, candidate = command["ids"][0], command["candidate"]
+            self._answered = await run.answer(record, side, own, answer, candidate)
         elif action is Action.ANSWER_MANY:
             self._answered = await _answer_many(run, command)
         elif action is Action.APPROVE:

@@ -2,16 +2,29 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
+from itertools import batched
+from typing import Final
 
 from molecule.component.sync.rules import RecordRules
 from molecule.component.sync.sides import SyncRecord
 from molecule.model.errors import Conflict
 from molecule.model.sync.answers import Answer, accepted_by, answered
 from molecule.model.sync.line_names import LineName
-from molecule.model.sync.links import SIDE_NAMES, TARGET, Attention, Link, LinkChange
+from molecule.model.sync.links import (
+    NEEDS_PERSON,
+    SIDE_NAMES,
+    SIDES,
+    TARGET,
+    Attention,
+    Link,
+    LinkChange,
+    State,
+)
 from molecule.model.sync.trails import Doubt
 from molecule.steps.sync.contradictions.reused_ids import changed_match
 from molecule.steps.sync.pairing import Pairing
+
+_LOOKUP_SIZE: Final = 200
 
 
 @dataclass(slots=True)
@@ -23,6 +36,13 @@ class Answered:
     """The records to which the answer does not apply."""
     reason: str = ""
     """The reason for the first of them."""
+    asked: list[State] = field(default_factory=list)
+    """The state in which each of `links` was answered."""
+
+    def add(self, stored: Link, link: Link) -> None:
+        """Count a record whose answer is stored."""
+        self.links.append(link)
+        self.asked.append(stored.state)
 
     def skip(self, reason: str) -> None:
         """Count a record that stays as it is."""
@@ -70,7 +90,7 @@ async def answer_each(
             if answer is Answer.LINK:
                 await _link_only_candidate(pairing, stored, result)
             else:
-                result.links.append(_checked(pairing, stored, answer, ""))
+                result.add(stored, _checked(pairing, stored, answer, ""))
                 changes.append((stored, result.links[-1]))
         except Conflict as error:
             result.skip(error.message)
@@ -78,12 +98,39 @@ async def answer_each(
         await pairing.store.commit(pairing.rules.name, changes)
 
 
+async def skip_unapplied(pairing: Pairing, result: Answered) -> None:
+    """After reconciling, count a record as skipped if it is refused or has its question again."""
+    now: dict[tuple[int, str], Link | None] = {}
+    for side in SIDES:
+        ids = [own for x in result.links if x.origin == side and (own := x.ids[side]) is not None]
+        for part in batched(ids, _LOOKUP_SIZE, strict=False):
+            found = await pairing.links(side, list(part))
+            now |= {(side, str(own)): link for own, link in zip(part, found, strict=True)}
+    answers, result.links, result.asked = zip(result.links, result.asked, strict=True), [], []
+    for link, asked in answers:
+        after = now.get((link.origin, str(link.ids[link.origin])))
+        if after and after.state in NEEDS_PERSON and after.state in (asked, State.REFUSED):
+            result.skip(_why_unapplied(after))
+        else:
+            result.links.append(link)
+            result.asked.append(asked)
+
+
+def _why_unapplied(link: Link) -> str:
+    message = link.attention.message if link.attention else ""
+    if link.state is State.CONFLICT:
+        cause = "the record has changed since the question was asked, so review it again"
+    else:
+        cause = f"the record is {link.state.replace('_', ' ')}"
+    return f"{cause}: {message}" if message else cause
+
+
 async def _link_only_candidate(pairing: Pairing, stored: Link, result: Answered) -> None:
     if await pairing.links(stored.origin, [stored.ids[stored.origin]]) != [stored]:
         return  # The answer for its candidate has linked this record too.
     if len(candidates := stored.attention.candidates if stored.attention else ()) != 1:
         raise Conflict(f"the record has {len(candidates)} candidates; answer it on its own")
-    result.links.append(await answer_one(pairing, stored, Answer.LINK, str(candidates[0][0])))
+    result.add(stored, await answer_one(pairing, stored, Answer.LINK, str(candidates[0][0])))
 
 
 def _checked(pairing: Pairing, stored: Link, answer: Answer, candidate: str) -> Link:

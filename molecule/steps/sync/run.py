@@ -12,7 +12,7 @@ from molecule.model.sync.links import (
     State,
     WriteKind,
 )
-from molecule.steps.sync.answering import Answered, answer_each, answer_one
+from molecule.steps.sync.answering import Answered, answer_each, answer_one, skip_unapplied
 from molecule.steps.sync.contradictions import comebacks, new_copies, run_start, weak_signs
 from molecule.steps.sync.contradictions.suspicions import Suspicions
 from molecule.steps.sync.cycles import break_cycles
@@ -120,25 +120,28 @@ class SyncRun:
 
     async def answer(
         self, record: str, side: int, record_id: RecordId, answer: Answer, candidate: str = ""
-    ) -> None:
+    ) -> dict[str, Answered]:
         """Apply a user's answer about one record. Raises `NotFound` or `Conflict`."""
         poller = self._poller(record)
         pairing = poller.pairing
         if (stored := (await pairing.links(side, [record_id]))[0]) is None:
             raise NotFound(f"{record} has no record {record_id} at the {SIDE_NAMES[side]}")
         if answer in FOR_ALL and stored.state is State.CONFLICT and stored.doubt is not None:
-            await self._answer_restore(answer, stored.doubt[0])
-        else:
-            await poller.reconciler.revisit([await answer_one(pairing, stored, answer, candidate)])
+            return await self._answer_restore(answer, stored.doubt[0])
+        result = Answered()
+        result.add(stored, await answer_one(pairing, stored, answer, candidate))
+        await poller.reconciler.revisit(result.links)
+        await skip_unapplied(pairing, result)
+        return {record: result}
 
-    async def _answer_restore(self, answer: Answer, side: int) -> None:
+    async def _answer_restore(self, answer: Answer, side: int) -> dict[str, Answered]:
         """Answer for the records of every type that one side's restore has held."""
         results = {name: Answered() for name in self._pollers}
         for name, poller in self._pollers.items():
             async for links in poller.pairing.queue(State.CONFLICT):
                 held = [one for one in links if one.doubt and one.doubt[0] == side]
                 await answer_each(poller.pairing, held, answer, results[name])
-        await self._apply(answer, results)
+        return await self._apply(answer, results)
 
     async def answer_named(
         self, answer: Answer, named: Sequence[tuple[str, int, RecordId]]
@@ -181,9 +184,11 @@ class SyncRun:
             # Records that have lost their link must be matched before any is created or deleted.
             await run_start.gather_evidence([one.pairing for one in self._pollers.values()])
             await self.poll(is_full=True)
-            return results
-        for name, poller in self._pollers.items():
-            await poller.reconciler.revisit(results[name].links if name in results else ())
+        else:
+            for name, poller in self._pollers.items():
+                await poller.reconciler.revisit(results[name].links if name in results else ())
+        for name, result in results.items():
+            await skip_unapplied(self._pollers[name].pairing, result)
         return results
 
     async def _scan(self, *, is_full: bool) -> None:

@@ -59,6 +59,11 @@ class ClusterGauges:
     letters: Values = field(default_factory=dict)
     letters_oldest_s: Values = field(default_factory=dict)
     letters_recent: Values = field(default_factory=dict)
+    nodes_down: Values = field(default_factory=dict)
+    held: Values = field(default_factory=dict)
+    paused: Values = field(default_factory=dict)
+    backup_failed: Values = field(default_factory=dict)
+    backup_missing: Values = field(default_factory=dict)
     voters: Values = field(default_factory=dict)
     lags: Values = field(default_factory=dict)
     standby_waiting: Values = field(default_factory=dict)
@@ -180,6 +185,11 @@ _GAUGES: Final[Mapping[str, tuple[str, Labels, str]]] = {
         PROCESS,
         "Records that differed in a sync's last comparison",
     ),
+    "nodes_down": ("node_down", ("peer",), "1 for each node that the cluster has lost"),
+    "held": ("process_held", PROCESS, "1 for each process that is on hold after a restore"),
+    "paused": ("process_paused", PROCESS, "1 for each process that an operator has paused"),
+    "backup_failed": ("backup_last_failed", (), "1 if the last attempt to back up has failed"),
+    "backup_missing": ("backup_last_missing", (), "1 if the last backup is gone from its location"),
     "voters": (
         "raft_voters",
         ("state",),
@@ -205,6 +215,7 @@ _GAUGES: Final[Mapping[str, tuple[str, Labels, str]]] = {
 _HOUR_S: Final = 3_600
 _PROBLEMS: Final[Mapping[str, IsProblem]] = {
     **dict.fromkeys(("in_doubt", "in_doubt_oldest_s", "quarantined"), above(0)),
+    **dict.fromkeys(("held", "paused"), above(0)),
     **dict.fromkeys(("letters", "letters_oldest_s", "letters_recent"), above(0)),
     **dict.fromkeys(("sync_held", "sync_undecided", "sync_refused", "sync_differences"), above(0)),
     "sync_oldest_wait_s": above(LONG_WAIT_MS // 1_000),

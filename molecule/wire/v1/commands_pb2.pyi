@@ -7011,12 +7011,36 @@ class RecordBackup(_message.Message):
 
     DESCRIPTOR: _descriptor.Descriptor
 
+    @_typing.final
+    class Presence(_message.Message):
+        """Whether a recorded backup is still at its destination."""
+
+        DESCRIPTOR: _descriptor.Descriptor
+
+        NAME_FIELD_NUMBER: _builtins.int
+        IS_MISSING_FIELD_NUMBER: _builtins.int
+        name: _builtins.str
+        is_missing: _builtins.bool
+        def __init__(
+            self,
+            *,
+            name: _builtins.str = ...,
+            is_missing: _builtins.bool = ...,
+        ) -> None: ...
+        _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+        def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+        _ClearFieldArgType: _TypeAlias = _typing.Literal["is_missing", b"is_missing", "name", b"name"]  # noqa: Y015
+        def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+        def WhichOneof(self, oneof_group: _Never) -> None: ...
+
     NODE_FIELD_NUMBER: _builtins.int
     NAME_FIELD_NUMBER: _builtins.int
     INDEX_FIELD_NUMBER: _builtins.int
     SIZE_BYTES_FIELD_NUMBER: _builtins.int
     VERIFIED_AT_MS_FIELD_NUMBER: _builtins.int
     KEY_ID_FIELD_NUMBER: _builtins.int
+    FAILURE_FIELD_NUMBER: _builtins.int
+    PRESENCE_FIELD_NUMBER: _builtins.int
     node: _builtins.str
     name: _builtins.str
     index: _builtins.int
@@ -7026,6 +7050,12 @@ class RecordBackup(_message.Message):
     """When it was read back and verified; 0: not verified."""
     key_id: _builtins.str
     """The key that encrypts the backup."""
+    failure: _builtins.str
+    """With one of these fields, `name` is empty and no new backup is recorded.
+    Why an attempt has failed.
+    """
+    @_builtins.property
+    def presence(self) -> Global___RecordBackup.Presence: ...
     def __init__(
         self,
         *,
@@ -7035,10 +7065,12 @@ class RecordBackup(_message.Message):
         size_bytes: _builtins.int = ...,
         verified_at_ms: _builtins.int = ...,
         key_id: _builtins.str = ...,
+        failure: _builtins.str = ...,
+        presence: Global___RecordBackup.Presence | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["presence", b"presence"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["index", b"index", "key_id", b"key_id", "name", b"name", "node", b"node", "size_bytes", b"size_bytes", "verified_at_ms", b"verified_at_ms"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["failure", b"failure", "index", b"index", "key_id", b"key_id", "name", b"name", "node", b"node", "presence", b"presence", "size_bytes", b"size_bytes", "verified_at_ms", b"verified_at_ms"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -286,6 +286,9 @@ class BackupRow(_message.Message):
     MADE_AT_MS_FIELD_NUMBER: _builtins.int
     VERIFIED_AT_MS_FIELD_NUMBER: _builtins.int
     KEY_ID_FIELD_NUMBER: _builtins.int
+    FAILURE_FIELD_NUMBER: _builtins.int
+    FAILED_AT_MS_FIELD_NUMBER: _builtins.int
+    IS_MISSING_FIELD_NUMBER: _builtins.int
     node: _builtins.str
     name: _builtins.str
     index: _builtins.int
@@ -293,6 +296,9 @@ class BackupRow(_message.Message):
     made_at_ms: _builtins.int
     verified_at_ms: _builtins.int
     key_id: _builtins.str
+    failure: _builtins.str
+    failed_at_ms: _builtins.int
+    is_missing: _builtins.bool
     def __init__(
         self,
         *,
@@ -303,10 +309,13 @@ class BackupRow(_message.Message):
         made_at_ms: _builtins.int = ...,
         verified_at_ms: _builtins.int = ...,
         key_id: _builtins.str = ...,
+        failure: _builtins.str = ...,
+        failed_at_ms: _builtins.int = ...,
+        is_missing: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["index", b"index", "key_id", b"key_id", "made_at_ms", b"made_at_ms", "name", b"name", "node", b"node", "size_bytes", b"size_bytes", "verified_at_ms", b"verified_at_ms"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["failed_at_ms", b"failed_at_ms", "failure", b"failure", "index", b"index", "is_missing", b"is_missing", "key_id", b"key_id", "made_at_ms", b"made_at_ms", "name", b"name", "node", b"node", "size_bytes", b"size_bytes", "verified_at_ms", b"verified_at_ms"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -63,12 +63,19 @@ class TriggerHealthTracker:
             activity.record_success(self._edit().input, now_ms=now_ms)
         self.record_success(now_ms=now_ms)
 
-    def record_refusals(self, code: str, message: str, count: int, *, now_ms: int) -> w.Activity:
-        """Record input that became no execution, and return its description without secrets."""
+    def record_refusals(
+        self, code: str, message: str, count: int, *, now_ms: int, is_kept: bool = False
+    ) -> w.Activity:
+        """Record input that became no execution, and return its description without secrets.
+
+        Input that `is_kept` as dead letters is shown there until it is repaired. It does not mark
+        the trigger as refusing, because only new input would clear that.
+        """
         inputs = self._edit().input
         inputs.refusals += count
         inputs.succeeded_at_ms = max(inputs.succeeded_at_ms, self._accepted_at_ms)
-        activity.record_error(inputs, self._sanitize(code), self._sanitize(message), now_ms=now_ms)
+        code, message = self._sanitize(code), self._sanitize(message)
+        activity.record_error(inputs, code, message, now_ms=now_ms, is_isolated=is_kept)
         return inputs
 
     def copy_last_error(self, calls: w.Activity) -> None:

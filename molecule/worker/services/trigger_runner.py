@@ -338,7 +338,9 @@ class TriggerRunner(TriggerContext):
         if group is not None and (bad := group.bad_records):
             # The commit has notified the failure routes.
             cause = f"{bad[-1].place}: {bad[-1].reason}"
-            self.health.record_refusals(_BAD_RECORD, cause, len(bad), now_ms=self.now_ms())
+            self.health.record_refusals(
+                _BAD_RECORD, cause, len(bad), now_ms=self.now_ms(), is_kept=True
+            )
         return unsuccessful
 
     async def _submit(

@@ -196,11 +196,12 @@ def resolve(
     reason: _Reason = "",
     shared: CommonOptions = SHARED,
 ) -> None:
-    """Decide about one record, and show its new state."""
+    """Decide about one record, and show its new state. Exits with 1 if that had no effect."""
     named = {"record": record, "side": side, "id": record_id}
     with shared.cluster() as cluster:
         sync = SyncClient(cluster, environment, process)
-        sync.run(routes.RESOLVE_SYNC, **named, answer=answer, candidate=candidate, reason=reason)
+        choice = {"answer": answer, "candidate": candidate, "reason": reason}
+        run = sync.run(routes.RESOLVE_SYNC, **named, **choice)
         page = sync.read(routes.LIST_SYNC_RECORDS, **named)
     if shared.output != "table":
         output.show(page, form=shared.output)
@@ -208,6 +209,8 @@ def resolve(
         display.print_records(page)
     else:
         output.print_status(f"{record} {record_id} is no longer part of the sync")
+    if why := next((one["reason"] for one in run.get("answers", ()) if one["skipped"]), ""):
+        raise Failure("the answer was not applied", why=why)
 
 
 @app.command

@@ -12,7 +12,8 @@ from molecule.model.runtime.bulk_actions import REPAIR
 app = App(name="bulk", help="Monitor and stop bulk actions.")
 
 _COLUMNS: Final = (
-    *("id", "action", "state", "items", "done", "refused", "open", "actor", "begun_at_ms"),
+    *("id", "action", "state", "items", "done", "refused", "open", "results"),
+    *("actor", "begun_at_ms"),
 )
 _ITEM_COLUMNS: Final = ("item", "outcome", "result", "execution", "record", "detail")
 _BulkId = Annotated[str, Parameter(help="Bulk action ID from `molecule bulk list`.")]

@@ -100,6 +100,11 @@ class Backup:
     verified_at_ms: int = 0
     key_id: str = ""
     """The key that encrypts the backup; empty if it is unknown."""
+    failure: str = ""
+    """Why the last attempt since this backup has failed, if one has."""
+    failed_at_ms: int = 0
+    is_missing: bool = False
+    """Whether the node that wrote the backup no longer finds it."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -28,6 +28,7 @@ from molecule.model.operations.declaration.scopes import Scope
 from molecule.model.operations.processes import ProcessArguments
 from molecule.model.responses.administration.cluster import ClusterShape, Postmortem, PostmortemPage
 from molecule.model.responses.administration.upgrades import FinalShape, UpgradeShape
+from molecule.model.responses.attention import AttentionShape
 from molecule.model.responses.bulk_actions import ChangePage
 from molecule.model.responses.sensitivity import (
     Metadata,
@@ -136,6 +137,19 @@ GET_CLUSTER = ReadOperation(
     route=Route(
         "GET /cluster",
         "Get the cluster status: leader, voters, execution counts and failure tolerance.",
+    ),
+)
+GET_ATTENTION = ReadOperation(
+    "attention",
+    permission=SIGNED_IN,
+    redact=False,
+    runs=Local.GATEWAY,
+    query=(FRESH,),
+    route=Route(
+        "GET /attention",
+        "List what needs attention, as far as the caller may see. A hub includes its sites.",
+        tag="cluster",
+        returns=AttentionShape,
     ),
 )
 LIST_TOPICS = ReadOperation(

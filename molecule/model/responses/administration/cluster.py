@@ -4,6 +4,7 @@ from typing import Literal, NotRequired, TypedDict
 
 from molecule.model.responses.alerts import AlertShape
 from molecule.model.responses.sensitivity import (
+    AlertLabels,
     BusinessKey,
     Diagnostic,
     KeyedId,
@@ -118,6 +119,14 @@ class Maintenance(TypedDict, total=False):
     reason: Note[str]
 
 
+class ProblemShape(TypedDict):
+    """A lost node, held or paused work, or a problem of backups. `name` is that of its alert."""
+
+    name: Metadata[str]
+    labels: AlertLabels[dict[str, str]]
+    detail: Diagnostic[str]
+
+
 class ClusterShape(TypedDict):
     """The cluster status as seen by the responding node.
 
@@ -145,6 +154,7 @@ class ClusterShape(TypedDict):
     conservation: Metadata[dict[str, int]]
     conservation_gap: Metadata[int]
     alerts: list[AlertShape]
+    problems: NotRequired[list[ProblemShape]]
     held_processes: NotRequired[Metadata[int]]
     groups: list[GroupShape]
     stale_view: NotRequired[StaleView]

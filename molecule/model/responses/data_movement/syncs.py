@@ -204,7 +204,7 @@ class SyncUndoReport(TypedDict):
 
 
 class SyncAnswers(TypedDict):
-    """The result of one answer for many records. `reason` is that of the first skipped one."""
+    """The result of an answer. `reason` says why it was not applied to the first skipped record."""
 
     record: Metadata[str]
     answered: Metadata[int]

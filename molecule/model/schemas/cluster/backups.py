@@ -6,6 +6,7 @@ from pydantic import BaseModel, Field
 
 from molecule.model.responses.fanout import UncoveredSites
 from molecule.model.responses.sensitivity import (
+    Diagnostic,
     Metadata,
 )
 from molecule.model.schemas.base_models import Body
@@ -61,6 +62,13 @@ class BackupShape(BaseModel):
     verified_at_ms: Metadata[int]
     key_id: Metadata[str] = Field(
         "", description="ID of the key that encrypts the backup, if known."
+    )
+    failure: Diagnostic[str] = Field(
+        "", description="Why the last attempt has failed. Empty if it has succeeded."
+    )
+    failed_at_ms: Metadata[int] = 0
+    is_missing: Metadata[bool] = Field(
+        False, description="Whether the backup is no longer in the backup location."
     )
     log_archived_until_ms: Metadata[int] = Field(
         description=(

@@ -90,7 +90,7 @@ class RolloutSite(_Shape):
 
     site: str
     stage: int
-    state: Literal["deployed", "deploying", "waiting", "offline", "refused", "held"]
+    state: Literal["deployed", "undelivered", "deploying", "waiting", "offline", "refused", "held"]
     connected: bool
     age_ms: int | None = Field(description="Since the hub's leader last heard from the site.")
     failures: int = Field(description="Failed executions, counted while its stage is current.")

@@ -10,7 +10,9 @@ from molecule.model.schemas.hybrid.deployment import RolloutProcess
 from molecule.model.schemas.hybrid.moves import DroppedSiteShape
 
 LinkState = Literal["awaiting_enrolment", "connected", "offline", "refused"]
-DeploymentState = Literal["deployed", "deploying", "waiting", "offline", "refused", "held"]
+DeploymentState = Literal[
+    "deployed", "undelivered", "deploying", "waiting", "offline", "refused", "held"
+]
 
 
 class _FromSite(Shape):

@@ -320,6 +320,8 @@ class UpgradeActions:
         )
         if not last.made_at_ms:
             return Check("backup", None, "the cluster has no record of a backup", advice)
+        if last.is_missing:
+            return Check("backup", None, f"{last.name} is no longer in the backup location", advice)
         hours = (self._now_ms() - last.made_at_ms) // _HOUR_MS
         message = f"{last.name} was made {hours} hours ago"
         if not last.verified_at_ms:

@@ -168,7 +168,7 @@ def outcome(output: View, *, is_survey: bool) -> View:
     """Return the `reports` or the `error` of an action whose execution has completed."""
     if output.get("action") in (Action.POLL, Action.CHECK):
         return {"error": _NOT_REPEATED}
-    if output.get("action") == Action.ANSWER_MANY:
+    if output.get("action") in (Action.ANSWER, Action.ANSWER_MANY):
         return {"answers": [one["answers"] for one in output["records"] if "answers" in one]}
     if output.get("action") in _UNDOS:
         return {"undo": list(map(undo_view, output["records"]))}
