@@ -5,7 +5,7 @@ import { CALLER_KEY } from "./queries";
 /** Route prefixes by topic. A prefix that ends in `$` matches only that route. */
 const ROUTES: Record<string, string[]> = {
   cluster: ["/cluster", "/nodes", "/standby", "/upgrade", "/triggers", "/executions"],
-  executions: ["/executions", "/activity", "/balances", "/syncs", "/cluster$", "/nodes"],
+  executions: ["/executions", "/activity", "/balances", "/syncs", "/cluster$", "/nodes", "/bulk-actions"],
   failures: ["/failures", "/deadletters", "/records"],
   approvals: ["/approvals"],
   bulk_actions: ["/bulk-actions", "/failures"],
@@ -25,6 +25,8 @@ const ROUTES: Record<string, string[]> = {
   ],
 };
 
+const FREQUENT = ["executions", "queues", "tables", "audit"];
+
 /** Reads that are too costly to repeat on a timer. */
 const NOT_PERIODIC = ["/audit/", "/components", "/retention", "/environments/{environment}/files"];
 
@@ -33,6 +35,8 @@ function matches(route: unknown, prefixes: string[]): boolean {
 }
 
 export function isAffected(route: unknown, topics: string[]): boolean {
+  // The account of what needs attention has many sources, so it is not read for each execution.
+  if (route === "/attention") return topics.some((topic) => !FREQUENT.includes(topic));
   return topics.some((topic) => matches(route, ROUTES[topic] ?? []));
 }
 

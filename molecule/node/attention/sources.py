@@ -12,7 +12,7 @@ _NAMES_MAX: Final = 3
 
 @dataclass(slots=True)
 class Sources:
-    """The responses that one caller has received. A source that the caller may not read is absent."""
+    """The responses that one caller has received, without those that it may not read."""
 
     views: dict[str, View] = field(default_factory=dict)
     errors: dict[str, str] = field(default_factory=dict)

@@ -5,6 +5,8 @@ import { useRead } from "@/api/queries";
 import { ActionButton, Badge, Card, DataTable, EmptyState, Loaded } from "@/ui";
 import { Page, Tabs, Time, useUrlState } from "@/ui";
 import { formatDuration } from "@/ui/format";
+import { AttentionList } from "../overview/AttentionList";
+import { useAttention } from "../overview/useAttention";
 import { AlertCard, SeverityBadge } from "./AlertCard";
 import { alertStatus, describeLabels } from "./alerts";
 import type { Alert } from "./alerts";
@@ -29,8 +31,22 @@ export default function AlertsPage() {
       description="A page needs a person now. A ticket can wait for working hours."
       actions={test}
     >
+      <OtherConcerns />
       <Loaded query={query}>{(page) => <AlertTabs {...page} />}</Loaded>
     </Page>
+  );
+}
+
+/** Show a problem at once, although its alert fires only if it lasts. */
+function OtherConcerns() {
+  const items = useAttention().data?.items.filter(
+    ({ kind, urgency }) => kind !== "alert" && urgency !== "decision",
+  );
+  if (!items?.length) return null;
+  return (
+    <Card title="Needs attention now" flush>
+      <AttentionList items={items} />
+    </Card>
   );
 }
 

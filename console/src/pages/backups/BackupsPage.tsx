@@ -2,6 +2,7 @@ import { Lock } from "lucide-react";
 import { describeMissing } from "@/api/permissions";
 import { useCan } from "@/app/session";
 import { EmptyState, Page } from "@/ui";
+import { HeldWork } from "./HeldWork";
 import { BackupButton, LastBackup } from "./LastBackup";
 import { Retention } from "./Retention";
 
@@ -15,6 +16,7 @@ export default function BackupsPage() {
       description="The last backup, and how much data the cluster keeps."
       actions={<BackupButton />}
     >
+      <HeldWork />
       {can(READ) ? (
         <LastBackup />
       ) : (

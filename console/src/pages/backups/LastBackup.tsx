@@ -1,7 +1,7 @@
 import { DatabaseBackup } from "lucide-react";
 import { request } from "@/api/client";
 import { POLLED, useRead } from "@/api/queries";
-import { ActionButton, Badge, Card, EmptyState, Facts, Loaded, Time } from "@/ui";
+import { ActionButton, Badge, Card, EmptyState, Facts, Loaded, Notice, Time } from "@/ui";
 import { formatBytes } from "@/ui/format";
 
 export function BackupButton({ site }: { site?: string }) {
@@ -24,13 +24,23 @@ export function BackupButton({ site }: { site?: string }) {
 }
 
 export function LastBackup({ site }: { site?: string }) {
-  const query = useRead("/cluster/backup", { site }, site ? POLLED : {});
+  const query = useRead("/cluster/backup", { site }, POLLED);
   const running = query.data?.under_way && <Badge tone="info">A backup is running</Badge>;
   return (
     <Card title="Last backup" actions={running}>
+      {query.data?.failure && (
+        <Notice tone="danger" title="The last attempt failed">
+          <Time ms={query.data.failed_at_ms} /> on {query.data.failure}
+        </Notice>
+      )}
       <Loaded query={query}>
         {(backup) =>
-          backup.name ? (
+          backup.is_missing ? (
+            <Notice tone="danger" title="The last backup is missing">
+              <code>{backup.name}</code> is no longer in the backup location, so it cannot be
+              restored from there. Put the files back, or back up now.
+            </Notice>
+          ) : backup.name ? (
             <>
               <Facts
                 items={{

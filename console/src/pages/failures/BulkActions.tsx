@@ -6,11 +6,12 @@ import { usePages } from "@/api/paging";
 import { ExecutionLink, Guarded } from "@/pages/executions/cells";
 import { ActionButton, Badge, Button, Card, DataTable, Dialog, EmptyList, Time } from "@/ui";
 import type { Column } from "@/ui";
-import { capitalize, formatCount, plural } from "@/ui/format";
+import { capitalize, plural } from "@/ui/format";
 import { Paged } from "@/ui/Paged";
 import { ErrorText } from "./Advice";
 import { BULK_ACTIONS, parseFilter } from "./bulk";
 import type { BulkAction } from "./bulk";
+import { describeBulkState, describeProgress, RESULTS } from "./bulkResults";
 import styles from "./failures.module.css";
 
 type Bulk = Schema<"BulkShape">;
@@ -29,22 +30,27 @@ function selectionOf(bulk: Bulk): string {
     .join(" · ");
 }
 
-function BulkState({ state, refused }: Bulk) {
-  if (state === "running") return <Badge tone="info">Running</Badge>;
-  if (state === "stopped") return <Badge>Stopped</Badge>;
-  return <Badge tone={refused ? "warning" : "success"}>{refused ? "Partly done" : "Done"}</Badge>;
+function BulkState(bulk: Bulk) {
+  const { label, tone } = describeBulkState(bulk);
+  return <Badge tone={tone}>{label}</Badge>;
 }
 
-function Progress({ items, done = 0, refused = 0 }: Bulk) {
+function Progress(bulk: Bulk) {
+  const { items, done = 0, refused = 0, results } = bulk;
+  const settled = done + refused - (results?.running ?? 0) - (results?.waiting ?? 0);
   return (
     <div className={styles.progress}>
-      <progress max={items} value={done + refused} aria-label="Progress" />
-      <small>
-        {formatCount(done)} of {formatCount(items)} done
-        {refused > 0 && `, ${formatCount(refused)} rejected`}
-      </small>
+      <progress max={items} value={settled} aria-label="Progress" />
+      <small>{describeProgress(bulk)}</small>
     </div>
   );
+}
+
+function Outcome({ outcome, result = "" }: Schema<"BulkItem">) {
+  if (outcome === "open") return <Badge>Not processed</Badge>;
+  if (outcome !== "done") return <Badge tone="danger">Rejected: {outcome}</Badge>;
+  const known = RESULTS[result];
+  return known ? <Badge tone={known.tone}>{capitalize(known.label)}</Badge> : <Badge>Done</Badge>;
 }
 
 function Controls({ bulk }: { bulk: Bulk }) {
@@ -93,17 +99,7 @@ function Items({ bulk }: { bulk: Bulk }) {
       header: capitalize(noun),
       cell: ({ item }) => (DEAD_LETTER_ID.test(item) ? "Dead letter" : <ExecutionLink id={item} />),
     },
-    {
-      header: "Outcome",
-      cell: ({ outcome }) =>
-        outcome === "open" ? (
-          <Badge>Not processed</Badge>
-        ) : outcome === "done" ? (
-          <Badge tone="success">Done</Badge>
-        ) : (
-          <Badge tone="danger">Rejected: {outcome}</Badge>
-        ),
-    },
+    { header: "Outcome", cell: (row) => <Outcome {...row} /> },
     {
       header: "New execution or reason",
       cell: ({ execution, detail }) =>

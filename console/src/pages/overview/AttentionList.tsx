@@ -5,7 +5,9 @@ import {
   CircleHelp,
   CirclePause,
   CircleX,
+  DatabaseBackup,
   GitPullRequestArrow,
+  Lock,
   MailWarning,
   RefreshCw,
   ServerOff,
@@ -13,57 +15,72 @@ import {
   UserCheck,
   Zap,
 } from "lucide-react";
+import type { LucideIcon } from "lucide-react";
 import { Link } from "wouter";
-import { Verdict } from "@/ui/Verdict";
-import { clusterHealth } from "../cluster/health";
-import { concerns, verdict } from "./attention";
-import type { Sources } from "./attention";
+import type { Schema } from "@/api/client";
+import { processHref } from "../executions/links";
 import styles from "./Overview.module.css";
 
-const ICONS = {
-  cluster: ServerOff,
-  site: Building2,
-  doubt: CircleHelp,
-  parked: CirclePause,
-  failure: CircleX,
-  deadLetter: MailWarning,
-  approval: UserCheck,
-  promotion: GitPullRequestArrow,
-  alert: Bell,
-  sync: RefreshCw,
-  trigger: Zap,
-  connection: Unplug,
+type Concern = Schema<"Concern">;
+
+const TONES = { urgent: "danger", problem: "warning", decision: "accent" };
+
+const KINDS: Record<Concern["kind"], [icon: LucideIcon, action?: string, href?: string]> = {
+  access: [Lock],
+  unchecked: [CircleHelp],
+  cluster: [ServerOff, "Open cluster", "/cluster"],
+  held: [CirclePause, "Release", "/backups"],
+  backup: [DatabaseBackup, "Open backups", "/backups"],
+  site: [Building2, "Open sites", "/sites"],
+  doubt: [CircleHelp, "Resolve", "/failures?tab=in-doubt"],
+  parked: [CirclePause, "Inspect", "/executions"],
+  failure: [CircleX, "Investigate", "/failures"],
+  dead_letter: [MailWarning, "Repair", "/failures?tab=dead-letters"],
+  approval: [UserCheck, "Decide", "/approvals"],
+  promotion: [GitPullRequestArrow, "Review", "/environments?tab=requests"],
+  alert: [Bell, "Open alerts", "/alerts"],
+  sync: [RefreshCw, "Open sync"],
+  process: [CirclePause, "Open processes", "/processes"],
+  trigger: [Zap, "Open triggers", "/triggers"],
+  connection: [Unplug, "Open connections", "/connections"],
 };
 
-export function AttentionList({ sources, isComplete }: { sources: Sources; isComplete: boolean }) {
-  const list = concerns(sources);
-  const health = sources.cluster && clusterHealth(sources.cluster);
-  const text = health
-    ? `${health.title}. ${health.text}`
-    : "This covers what your role lets you see.";
+function hrefOf({ kind, subject }: Concern): string | undefined {
+  const { environment = "", process = "", state } = subject ?? {};
+  if (kind === "sync") return processHref({ environment, process });
+  return kind === "parked" ? `/executions?state=${state}` : KINDS[kind][2];
+}
+
+export function AttentionList({ items }: { items: Concern[] }) {
+  if (!items.length) return null;
   return (
-    <section className="card" aria-label="Needs attention">
-      <Verdict {...verdict(list, isComplete)} text={text} />
-      {list.length > 0 && (
-        <ul className={styles.concerns}>
-          {list.map(({ kind, tone, title, text, action, href }) => {
-            const Icon = ICONS[kind];
-            return (
-              <li key={title} data-tone={tone}>
-                <Link href={href}>
-                  <Icon size={28} aria-hidden />
-                  <strong>{title}</strong>
-                  <span className="muted truncate">{text}</span>
-                  <span className={styles.action}>
-                    {action}
-                    <ChevronRight size={15} aria-hidden />
-                  </span>
-                </Link>
-              </li>
-            );
-          })}
-        </ul>
-      )}
-    </section>
+    <ul className={styles.concerns}>
+      {items.map((item) => {
+        const [Icon, action] = KINDS[item.kind];
+        const href = hrefOf(item);
+        const content = (
+          <>
+            <Icon size={28} aria-hidden />
+            <strong>{item.title}</strong>
+            <span className="muted">{item.text}</span>
+          </>
+        );
+        return (
+          <li key={item.title} data-tone={TONES[item.urgency]}>
+            {href ? (
+              <Link href={href}>
+                {content}
+                <span className={styles.action}>
+                  {action}
+                  <ChevronRight size={15} aria-hidden />
+                </span>
+              </Link>
+            ) : (
+              <div>{content}</div>
+            )}
+          </li>
+        );
+      })}
+    </ul>
   );
 }

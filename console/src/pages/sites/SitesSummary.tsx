@@ -10,7 +10,6 @@ export default function SitesSummary() {
   const { data } = useSites();
   if (!data || data.role === "standalone") return null;
   const { role, items, uplink } = data;
-  const troubled = selectSites(items, "", "attention").length;
   return (
     <section className={`card ${styles.summary}`} aria-label="Sites">
       <h2>{role === "hub" ? plural(items.length, "site") : `Link to the hub`}</h2>
@@ -28,9 +27,6 @@ export default function SitesSummary() {
           )
         );
       })}
-      {troubled > 0 && (
-        <span className="muted">{plural(troubled, "site needs", "sites need")} attention.</span>
-      )}
       <Link href="/sites">{role === "hub" ? "Open sites" : "Show the link"}</Link>
     </section>
   );

@@ -56,6 +56,7 @@ export const LINK_STATES = {
 export const DEPLOYMENT_STATES = {
   refused: { label: "Refused", tone: "danger" },
   held: { label: "Held", tone: "danger" },
+  undelivered: { label: "Not delivered", tone: "warning" },
   offline: { label: "Awaiting link", tone: "warning" },
   deploying: { label: "Deploying", tone: "info" },
   waiting: { label: "Awaiting stage", tone: "neutral" },
@@ -131,7 +132,7 @@ export function urgency(site: Site): number {
   if (orders?.some(({ state }) => state === "dropped")) return 2;
   const states = [link.state, ...Object.values(deployments)];
   if (states.includes("refused") || states.includes("held") || health === "critical") return 2;
-  return health !== "healthy" || counts.parked > 0 ? 1 : 0;
+  return health !== "healthy" || counts.parked > 0 || states.includes("undelivered") ? 1 : 0;
 }
 
 /** Return the sites whose name or labels contain every word of a search, most urgent first. */

@@ -152,7 +152,7 @@ def _promotion(row: state_pb2.PromotionRow) -> Promotion:
 
 def backup_row(backup: Backup) -> state_pb2.BackupRow | None:
     """Encode the latest backup; return None if there is none."""
-    return state_pb2.BackupRow(**asdict(backup)) if backup.name else None
+    return state_pb2.BackupRow(**asdict(backup)) if backup.name or backup.failure else None
 
 
 def backup_from_row(row: state_pb2.HeaderRow) -> Backup:
@@ -166,6 +166,9 @@ def backup_from_row(row: state_pb2.HeaderRow) -> Backup:
         backup.made_at_ms,
         backup.verified_at_ms,
         backup.key_id,
+        backup.failure,
+        backup.failed_at_ms,
+        backup.is_missing,
     )
 
 

@@ -13,6 +13,7 @@ export const SOURCES = { files: "Files", console: "Console" };
 
 export function ProcessState({ deployment }: { deployment: Deployment }) {
   const { paused, pause_mode: mode, trigger_state: state } = deployment;
+  if (deployment.trigger_held) return <Badge tone="warning">On hold</Badge>;
   if (paused) {
     const label = mode === "freeze" ? "Frozen" : mode === "stop" ? "Stopped" : "Paused";
     return <Badge tone="warning">{label}</Badge>;

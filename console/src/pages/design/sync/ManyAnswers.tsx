@@ -83,7 +83,7 @@ export function ManyAnswers(props: Props) {
                   need={{ permission: "sync.resolve", ...scope }}
                   disabledReason={disabledReason}
                   run={(reason) => send(answer, reason)}
-                  done={(answered) => `The sync has your answer for ${plural(answered, "record")}.`}
+                  done={(answered) => `Your answer was applied to ${plural(answered, "record")}.`}
                 >
                   {consequence && <p>{consequence}</p>}
                   <p>

@@ -5,11 +5,12 @@ import { READ_ONCE, useAction } from "@/api/queries";
 import { Fold } from "@/designer/forms/Fold";
 import { ActionButton, Badge, Button, ErrorNotice, Time, toast } from "@/ui";
 import { Paged } from "@/ui/Paged";
+import { plural } from "@/ui/format";
 import { History } from "./History";
 import { ManyAnswers } from "./ManyAnswers";
 import type { WholeState } from "./ManyAnswers";
 import { RecordValues } from "./RecordValues";
-import { finish } from "./requests";
+import { completion } from "./requests";
 import type { Scope } from "./requests";
 import { answersOf, nameOf, describeAction, describeAnswer } from "./states";
 import type { Answer, SyncRecord } from "./states";
@@ -18,7 +19,7 @@ import { useSystems } from "./systems";
 import { Value } from "./Value";
 
 const PAGE_SIZE = 20;
-const ANSWERED = "The sync has your answer.";
+const ANSWERED = "Your answer was applied.";
 
 interface Context {
   scope: Scope;
@@ -44,8 +45,14 @@ function RecordItem(props: ItemProps) {
       site: scope.site,
       body,
     });
-    await finish(scope, started);
+    const { answers = [] } = await completion(scope, started);
     await props.onAnswered();
+    const skipped = answers.find((each) => each.skipped);
+    if (skipped) {
+      const applied = answers.reduce((sum, each) => sum + each.answered, 0);
+      const which = applied ? ` to ${plural(skipped.skipped, "record")}` : "";
+      throw new Error(`The answer was not applied${which}: ${skipped.reason}`);
+    }
   }
   const action = useAction(async (choice: Parameters<typeof send>[0]) => {
     await send(choice);

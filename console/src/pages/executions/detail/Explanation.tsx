@@ -10,6 +10,7 @@ import { formatInstant, plural } from "@/ui/format";
 import { Guarded } from "../cells";
 import { problemCounts, sentence } from "../execution";
 import type { Execution } from "../execution";
+import { useHasOpenDeadLetters } from "../recovery/plans";
 import styles from "./detail.module.css";
 import { useWhy } from "./reads";
 
@@ -21,7 +22,7 @@ const CURRENT = ["no_leader", "pending", "waiting", "request", "parked", "ended"
 const COMMAND = /(; \d+ dead letters?)?: (see )?`molecule [^`]*`/;
 const INSTANT = /\d{4}-\d\d-\d\dT[\d:.]+Z/g;
 
-function headline(execution: Execution): [string, "info" | "warning" | "danger"] {
+function headline(execution: Execution, isSettled: boolean): [string, "info" | "warning" | "danger"] {
   switch (execution.state) {
     case "PENDING":
       return ["Waiting to start", "info"];
@@ -42,6 +43,7 @@ function headline(execution: Execution): [string, "info" | "warning" | "danger"]
     case "CANCELLED":
       return ["Cancelled", "info"];
     case "COMPLETED":
+      if (isSettled) return ["Completed, and its dead letters are closed", "info"];
       return problemCounts(execution)
         ? [`Completed with ${problemCounts(execution)}`, "warning"]
         : ["Completed after a failover", "info"];
@@ -53,6 +55,7 @@ export function Explanation({ execution }: { execution: Execution }) {
   const { state, error, dead_letters: deadLetters } = execution;
   const isClean = state === "COMPLETED" && !problemCounts(execution);
   const why = useWhy(execution, !isClean || execution.attempts > 1);
+  const hasOpen = useHasOpenDeadLetters(execution);
   const answers = why.data?.answers ?? [];
   const moves = answers.filter(({ question }) => question === "moved");
   if (isClean && !moves.length) return null;
@@ -61,7 +64,7 @@ export function Explanation({ execution }: { execution: Execution }) {
   const hasOwnText = Boolean(error) || state === "COMPLETED" || state === "IN_DOUBT";
   const current = hasOwnText ? [] : answers.filter(({ question }) => CURRENT.includes(question));
   const shown = [...current, ...moves.toReversed()].slice(0, ANSWERS_MAX);
-  const [title, tone] = headline(execution);
+  const [title, tone] = headline(execution, deadLetters > 0 && !hasOpen && !problemCounts({ ...execution, dead_letters: 0 }));
   const action = execution.approvals?.length ? (
     <LinkButton small href="/approvals">
       Open approvals
@@ -105,14 +108,18 @@ export function Explanation({ execution }: { execution: Execution }) {
             </p>
           ))}
       {state === "COMPLETED" && deadLetters > 0 && (
-        <p>Documents that failed were set aside for repair, and the others were processed.</p>
+        <p>
+          {hasOpen
+            ? "Documents that failed were set aside for repair, and the others were processed."
+            : "Each document that failed has since been run again or discarded."}
+        </p>
       )}
       {shown.map((answer, index) => (
         <p key={index}>
           <AnswerText {...{ answer, execution }} />
         </p>
       ))}
-      {why.data?.next_step && <NextStep step={why.data.next_step} failure={execution} />}
+      {why.data?.next_step && (hasOpen || state !== "COMPLETED") && <NextStep step={why.data.next_step} failure={execution} />}
       <ErrorNotice error={why.error} retry={why.refetch} />
       {why.data && (
         <details className={styles.history}>

@@ -2,7 +2,7 @@ import { RefusalAdvice } from "@/pages/failures/RefusalAdvice";
 import { Button } from "@/ui";
 import type { Control } from "@/ui/controlNames";
 import { needs } from "../execution";
-import { canRepair } from "./plans";
+import { useCanRepair } from "./plans";
 import type { RecoveryProps } from "./plans";
 
 interface Props extends Pick<RecoveryProps, "execution" | "onSwitch"> {
@@ -13,6 +13,7 @@ interface Props extends Pick<RecoveryProps, "execution" | "onSwitch"> {
 /** Show why an execution cannot run again in this way, with a button to the way that can. */
 export function RecoveryAdvice({ execution, onSwitch, ...refusal }: Props) {
   const { id, environment, process } = execution;
+  const canRepair = useCanRepair(execution);
   const asNewWork = {
     offered: ["repeat", "overwrite"] as const,
     place: "run the input as new work",
@@ -26,7 +27,7 @@ export function RecoveryAdvice({ execution, onSwitch, ...refusal }: Props) {
     <RefusalAdvice
       {...refusal}
       failure={{ environment, process, execution: id }}
-      instead={canRepair(execution) ? undefined : asNewWork}
+      instead={canRepair ? undefined : asNewWork}
     />
   );
 }

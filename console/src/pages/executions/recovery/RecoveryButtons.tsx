@@ -5,7 +5,7 @@ import { RepairButton } from "@/pages/failures/RepairButton";
 import { Button } from "@/ui";
 import { needs } from "../execution";
 import type { Execution } from "../execution";
-import { canRepair } from "./plans";
+import { useCanRepair } from "./plans";
 import type { Recovery } from "./plans";
 import { ResumeDialog } from "./ResumeDialog";
 import { RetryDialog } from "./RetryDialog";
@@ -32,7 +32,7 @@ export function RecoveryButtons({ execution }: { execution: Execution }) {
   const { id, environment, process } = execution;
   const isOpenFailure = execution.state === "FAILED" && !execution.repaired;
   const Dialog = dialog && DIALOGS[dialog];
-  const isRepairable = canRepair(execution);
+  const isRepairable = useCanRepair(execution);
   const [isExpanded, setExpanded] = useState(false);
   const manualWays = (
     <>

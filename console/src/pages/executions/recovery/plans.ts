@@ -1,6 +1,8 @@
 import { useQuery } from "@tanstack/react-query";
 import { request } from "@/api/client";
 import { READ_ONCE, useRead } from "@/api/queries";
+import { useCan } from "@/app/session";
+import { needs } from "../execution";
 import type { Execution } from "../execution";
 
 export type Recovery = "retry" | "edit" | "resume";
@@ -12,9 +14,20 @@ export interface RecoveryProps {
   onClose: () => void;
 }
 
+/** Return false if an execution has no dead letters, or all are known to be closed. */
+export function useHasOpenDeadLetters(execution: Execution): boolean {
+  const { id, part_of: parent, dead_letters: count } = execution;
+  const enabled = useCan()(needs("deadletter.list", execution)) && count > 0;
+  const query = { execution: parent || id, state: "open", limit: 1 };
+  const page = useRead("/deadletters", { query }, { enabled }).data;
+  return count > 0 && (!page || page.items.length > 0 || Boolean(page.next));
+}
+
 /** Return whether an execution has an open failure or dead letters, and a stored input. */
-export function canRepair({ state, repaired, dead_letters, durability }: Execution): boolean {
-  return ((state === "FAILED" && !repaired) || dead_letters > 0) && durability !== "volatile";
+export function useCanRepair(execution: Execution): boolean {
+  const { state, repaired, durability } = execution;
+  const hasDeadLetters = useHasOpenDeadLetters(execution);
+  return ((state === "FAILED" && !repaired) || hasDeadLetters) && durability !== "volatile";
 }
 
 /** Read the `once` steps that a retry would repeat. */

@@ -112,8 +112,7 @@ function Cell({ row, column, edit, readOnly, onChange }: CellProps) {
       {credential?.error ? (
         <small data-tone="danger">{credential.error}</small>
       ) : (
-        credential?.delivery === "pending" &&
-        row.link === "connected" && <Badge tone="warning">Not delivered</Badge>
+        credential?.delivery === "pending" && <Badge tone="warning">Not delivered</Badge>
       )}
       {credential?.source === "own" && !readOnly && (
         <IconButton
