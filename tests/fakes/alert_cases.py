@@ -273,6 +273,40 @@ CASES: Final = (
         labels={"peer": "n2"},
     ),
     Case(
+        "NodeDown",
+        fires=(Line("node_down", "1x99", {"peer": "n2"}),),
+        quiet=(Line("node_down", "1x9", {"peer": "n2"}),),
+        labels={"peer": "n2"},
+    ),
+    Case(
+        "WorkHeld",
+        fires=(Line("process_held", "1x99", _DEPLOYED),),
+        quiet=(Line("process_held", "1x9", _DEPLOYED),),
+        labels={"environment": "prod"},
+    ),
+    Case(
+        "ProcessPaused",
+        fires=(Line("process_paused", "1x99", _DEPLOYED),),
+        quiet=(Line("process_paused", "_x60 1x39", _DEPLOYED),),
+        labels=_DEPLOYED,
+    ),
+    Case(
+        "TriggerPaused",
+        fires=(Line("trigger_state", "1x99", {**_DEPLOYED, "state": "paused"}),),
+        quiet=(Line("trigger_state", "1x99", {**_DEPLOYED, "state": "running"}),),
+        labels=_DEPLOYED,
+    ),
+    Case(
+        "BackupFailed",
+        fires=(Line("backup_last_failed", "1x99"),),
+        quiet=(Line("backup_last_failed", "1x9"),),
+    ),
+    Case(
+        "BackupMissing",
+        fires=(Line("backup_last_missing", "1x99"),),
+        quiet=(Line("backup_last_missing", "1x9"),),
+    ),
+    Case(
         "BackupsOfAnotherCluster",
         fires=(Line("backup_foreign_backups", "48x99"),),
         quiet=(Line("backup_foreign_backups", "0x99"),),
