@@ -105,6 +105,7 @@ if TYPE_CHECKING:
     )
     from molecule.model.responses.alerts import AlertPage, AlertShape, TakenShape
     from molecule.model.responses.approvals import ApprovalPage, ApprovalShape, Taken
+    from molecule.model.responses.attention import AttentionShape
     from molecule.model.responses.bulk_actions import BulkItemPage, BulkPage, BulkShape, ChangePage
     from molecule.model.responses.connections import ConnectionPage, ConnectionShape
     from molecule.model.responses.data_movement.balances import BalancePage, ExecutionBalance
@@ -199,6 +200,7 @@ REVOKE_GRANT = Route("POST", "grants/revoke", is_repeatable=False)
 GET_SCIM_STATUS = Route("GET", "scim")
 LIST_SCIM_USERS = Route("GET", "scim/users")
 GET_CLUSTER: Route[ClusterShape] = Route("GET", "cluster")
+GET_ATTENTION: Route[AttentionShape] = Route("GET", "attention")
 LIST_TOPICS = Route("GET", "events", is_download=True)
 LIST_CHANGES: Route[ChangePage] = Route("GET", "cluster/changes")
 LIST_POSTMORTEMS: Route[PostmortemPage] = Route("GET", "cluster/postmortems")

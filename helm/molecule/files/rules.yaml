@@ -311,6 +311,45 @@ groups:
       first: Create a backup manually, then find out why the last one failed.
       runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
         }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/BackupTooOld.md'
+  - alert: BackupFailed
+    expr: max without (instance, pod) (molecule_backup_last_failed) > 0
+    for: 0s
+    keep_firing_for: 60s
+    labels:
+      severity: ticket
+      owner: platform
+      product: molecule
+    annotations:
+      summary: The last attempt to back up the cluster failed.
+      first: Run `molecule cluster backup`, which reports the cause.
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/BackupFailed.md'
+  - alert: BackupMissing
+    expr: max without (instance, pod) (molecule_backup_last_missing) > 0
+    for: 60s
+    keep_firing_for: 60s
+    labels:
+      severity: page
+      owner: platform
+      product: molecule
+    annotations:
+      summary: The last backup is no longer in the backup location.
+      first: Put the files back, or run `molecule cluster backup`.
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/BackupMissing.md'
+  - alert: WorkHeld
+    expr: max without (instance, pod, process) (molecule_process_held) > 0
+    for: 300s
+    keep_firing_for: 60s
+    labels:
+      severity: page
+      owner: processes
+      product: molecule
+    annotations:
+      summary: Processes in {{ $labels.environment }} are on hold after a restore.
+      first: Review them with `molecule cluster held`, then run `molecule cluster release`.
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/WorkHeld.md'
   - alert: BackupsOfAnotherCluster
     expr: max without (instance, pod) (molecule_backup_foreign_backups) > 0
     for: 60s
@@ -516,6 +555,51 @@ groups:
       first: No action is needed as long as this alert keeps arriving.
       runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
         }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/Watchdog.md'
+  - alert: NodeDown
+    expr: (max without (instance, pod) (molecule_node_down) > 0) unless on (job, namespace) max without
+      (instance, pod) (molecule_maintenance_mode) > 0
+    for: 10s
+    keep_firing_for: 60s
+    labels:
+      severity: ticket
+      owner: platform
+      product: molecule
+    annotations:
+      summary: Node {{ $labels.peer }} is down.
+      first: Start it again. If it is gone for good, run `molecule cluster leave {{ $labels.peer }}`.
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/NodeDown.md'
+  - alert: ProcessPaused
+    expr: (max without (instance, pod) (molecule_process_paused) > 0) unless on (job, namespace) max without
+      (instance, pod) (molecule_maintenance_mode) > 0
+    for: 3600s
+    keep_firing_for: 60s
+    labels:
+      severity: ticket
+      owner: processes
+      product: molecule
+    annotations:
+      summary: '{{ $labels.process }} in {{ $labels.environment }} has been paused for more than an hour.'
+      first: Run `molecule process resume {{ $labels.process }} --environment {{ $labels.environment }}`
+        when it may run.
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/ProcessPaused.md'
+  - alert: TriggerPaused
+    expr: (max without (instance, pod, state) (molecule_trigger_state{state="paused"}) > 0) unless on
+      (job, namespace) max without (instance, pod) (molecule_maintenance_mode) > 0
+    for: 3600s
+    keep_firing_for: 60s
+    labels:
+      severity: ticket
+      owner: processes
+      product: molecule
+    annotations:
+      summary: The trigger of {{ $labels.process }} in {{ $labels.environment }} has been paused for more
+        than an hour.
+      first: Run `molecule trigger resume {{ $labels.process }} --environment {{ $labels.environment }}`
+        when it may run.
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/TriggerPaused.md'
   - alert: ExecutionFailed
     expr: min without (instance, pod) (time() - molecule_execution_open_failure_timestamp_seconds) < 3600
     for: 0s
