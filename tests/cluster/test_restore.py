@@ -78,6 +78,10 @@ async def let_go(cluster: Cluster, accepted: dict[str, tuple[str, str]]) -> None
     """All of it is listed; after `verify` and a person's answer nothing was sent again."""
     await steer(cluster, "resume", at="n1")  # they were paused when the copy was made
     listed = await held(cluster)
+    account = await cluster.read("attention", at="n1")
+    (hold,) = (item for item in account["items"] if item["kind"] == "held")
+    assert hold["title"] == f"{len(listed)} processes are on hold after a restore"
+    assert (account["verdict"], hold["command"]) == ("urgent", "molecule cluster held")
     for process, (execution, name) in accepted.items():
         assert [one["execution"] for one in listed[process]["executions"]] == [execution]
         assert (await cluster.show(execution, at="n1"))["state"] == "HELD"

@@ -188,7 +188,7 @@ class Sync:
         await (await self.run()).check(record, side, ids)
 
     async def answer(self, key, answer, candidate="", side=SOURCE, record="people"):
-        await (await self.run()).answer(record, side, key, answer, str(candidate))
+        return await (await self.run()).answer(record, side, key, answer, str(candidate))
 
     async def plan(self):
         return await survey(list(self.pairings.values()))

@@ -108,7 +108,7 @@ test("a job for a site is built and repaired at the hub", async ({ page, user, c
     await page.goto("/failures");
     await user.press("Repair");
     await user.press("Repair 1 failure");
-    await expect(page.getByText("1 of 1 done")).toBeVisible();
+    await expect(page.getByText("1 of 1 arrived")).toBeVisible();
     await capture("repaired");
     await expect
       .poll(() => sql("SELECT * FROM contacts ORDER BY id"))

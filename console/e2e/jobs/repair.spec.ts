@@ -64,7 +64,7 @@ test("an operator repairs a load and corrects its rows", async ({
   }
   await expectAccessible(page);
   await user.press("Repair 1 failure");
-  await expect(page.getByText("1 of 1 done")).toBeVisible();
+  await expect(page.getByText("1 of 1 failed again")).toBeVisible();
   await page.goto(failed);
   await expect(page.locator(".page-heading")).toContainText("Failed, repaired");
   expect(molecule("why", failed.split("/").at(-1)!)).toContain("repaired by");
@@ -98,4 +98,18 @@ test("an operator repairs a load and corrects its rows", async ({
   molecule("repair", "--corrections", file, "--yes");
   molecule("repair", load, "--corrections", file, "--yes");
   expect(await arrived("orders")).toEqual(IDS.map((id) => ({ id, email: `${id}@example.com` })));
+
+  await page.goto(`/executions/${load}`);
+  await expect(page.getByText("Completed, and its dead letters are closed")).toBeVisible();
+  await expect(page.getByRole("button", { name: "Repair", exact: true })).toHaveCount(0);
+  await page.goto("/");
+  const attention = page.getByRole("region", { name: "Needs attention" });
+  await expect(attention.getByRole("link")).toHaveText([/There is no backup/]);
+  molecule("process", "pause", "orders", "--environment", "dev");
+  await expect(attention).toContainText("1 process is paused");
+  await expectAccessible(page);
+  await page.screenshot({ path: test.info().outputPath("overview.png") });
+  await page.goto("/alerts");
+  await expect(page.getByRole("link", { name: /1 process is paused/ })).toBeVisible();
+  await page.screenshot({ path: test.info().outputPath("alerts.png") });
 });

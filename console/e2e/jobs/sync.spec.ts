@@ -279,7 +279,7 @@ test("a new user syncs a table with a REST resource", async ({ page, user, clust
     expect(issues).toEqual(before);
   });
 
-  await test.step("a long wait shows on the page and in Overview", async () => {
+  await test.step("a long wait shows on the page", async () => {
     // The test cannot wait for half an hour.
     await page.route(/\/api\/v1\/syncs(\/dev\/application-sync)?(\?|$)/, async (route) => {
       const response = await route.fetch();
@@ -288,10 +288,6 @@ test("a new user syncs a table with a REST resource", async ({ page, user, clust
     });
     await page.reload();
     await expect(page.getByText("has waited for more than 30 minutes")).toBeVisible();
-    await page.goto("/");
-    await expect(page.getByRole("region", { name: "Needs attention" })).toContainText(
-      "A record has waited for a long time",
-    );
     await page.unrouteAll({ behavior: "ignoreErrors" });
   });
 });

@@ -5,7 +5,15 @@ import { CALLER_KEY } from "./queries";
 /** Route prefixes by topic. A prefix that ends in `$` matches only that route. */
 const ROUTES: Record<string, string[]> = {
   cluster: ["/cluster", "/nodes", "/standby", "/upgrade", "/triggers", "/executions"],
-  executions: ["/executions", "/activity", "/balances", "/syncs", "/cluster$", "/nodes", "/bulk-actions"],
+  executions: [
+    "/executions",
+    "/activity",
+    "/balances",
+    "/syncs",
+    "/cluster$",
+    "/nodes",
+    "/bulk-actions",
+  ],
   failures: ["/failures", "/deadletters", "/records"],
   approvals: ["/approvals"],
   bulk_actions: ["/bulk-actions", "/failures"],

@@ -6,6 +6,8 @@ from pathlib import Path
 import pytest
 
 from molecule.cli.client.polling import poll_until
+from molecule.cluster.state.records.restore import backup_from_row, backup_row
+from molecule.cluster.views import problem_views
 from molecule.model.errors import Conflict, Unavailable
 from molecule.model.settings.backup_settings import BackupSettings
 from molecule.node.backup import log_archive, writer_and_key_selection
@@ -14,6 +16,7 @@ from molecule.node.backup.location_monitor import LocationMonitor
 from molecule.node.backup.runner import is_due
 from molecule.offline import restore
 from molecule.wire.v1 import commands_pb2 as c
+from molecule.wire.v1.state_pb2 import HeaderRow
 from tests.adapters.node.backup.voter import Voter
 from tests.adapters.offline.backups import KEY, LIMITS, write_manifest
 from tests.unit.cluster.builders import NOW_MS, Replica
@@ -235,3 +238,34 @@ def test_a_follower_with_few_slots_makes_the_one_that_is_due() -> None:
     # It goes on making it, whatever it is given to do meanwhile.
     replica.start("e3", "n3")
     assert due() == ["n3"]
+
+
+async def test_a_failed_attempt_and_a_lost_file_are_recorded_until_they_are_solved(
+    tmp_path: Path,
+) -> None:
+    folder, moved = tmp_path / "to", tmp_path / "moved"
+    settings = SETTINGS.model_copy(update={"to": str(folder)})
+    voter = Voter(settings, tmp_path)
+
+    def problems() -> list[str]:
+        return [one.name for one in problem_views.find_problems(voter.replica.state)]
+
+    async with voter.backups() as backups:
+        await backups.request_backup(within_s=120)
+        await backups.check_presence(settings)
+        assert problems() == []
+        folder.rename(moved)
+        folder.touch()
+        with pytest.raises(Unavailable):
+            await backups.request_backup(within_s=120)
+        await backups.check_presence(settings)
+        assert problems() == ["BackupFailed", "BackupMissing"]
+        backup = voter.replica.state.backup
+        assert str(folder) in backup.failure
+        assert backup_from_row(HeaderRow(backup=backup_row(backup))) == backup
+        folder.unlink()
+        moved.rename(folder)
+        await backups.check_presence(settings)
+        assert problems() == ["BackupFailed"]
+        await backups.request_backup(within_s=120)
+        assert problems() == []

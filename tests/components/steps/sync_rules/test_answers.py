@@ -31,8 +31,12 @@ async def test_choosing_a_side_writes_its_value(answer, name):
 async def test_a_choice_does_not_overwrite_a_value_that_the_user_has_not_seen():
     sync, _, target = await in_conflict()
     target.edit(101, name="Kim")
-    await sync.answer(1, Answer.SOURCE)
+    result = (await sync.answer(1, Answer.SOURCE))["people"]
     assert (target.column("name"), await sync.counts()) == (["Kim"], {State.CONFLICT: 1})
+    assert (result.links, result.skipped) == ([], 1)
+    assert result.reason.startswith("the record has changed since the question was asked")
+    result = (await sync.answer(1, Answer.SOURCE))["people"]
+    assert (target.column("name"), len(result.links), result.skipped) == (["Eve"], 1, 0)
 
 
 async def test_dismiss_removes_the_losing_value():

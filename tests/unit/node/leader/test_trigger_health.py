@@ -9,6 +9,7 @@ from molecule.model.naming.ids import NodeId
 from molecule.node.agent.decisions import AgentCore
 from molecule.node.leader import trigger_health
 from molecule.node.leader.trigger_health import TriggerHealthClient
+from molecule.telemetry import activity
 from molecule.wire.v1 import peer_pb2 as p
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.monitoring.trigger_health import TriggerHealthTracker
@@ -206,3 +207,11 @@ def test_an_error_that_is_seen_twice_on_its_way_out_counts_once() -> None:
     health.record_failure(error, "refused", now_ms=1)
     health.record_failure(error, "refused", now_ms=2)
     assert (health.snapshot().failures, health.snapshot().failed_at_ms) == (1, 1)
+
+
+@pytest.mark.parametrize("is_kept", [True, False])
+def test_a_trigger_is_refusing_unless_its_bad_rows_are_kept_for_repair(is_kept: bool) -> None:
+    health = TriggerHealthTracker(error_length_max=100)
+    health.record_accepted(now_ms=1)
+    inputs = health.record_refusals("bad_record", "line 7", 4, now_ms=2, is_kept=is_kept)
+    assert (activity.is_failing(inputs), inputs.refusals) == (not is_kept, 4)

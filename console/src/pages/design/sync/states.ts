@@ -30,7 +30,6 @@ export const GROUPS: readonly Group[] = [
   { label: "Deleted on one side", states: ["deleted"], isRare: true },
   { label: "Left out", states: ["ignored"], isRare: true },
 ];
-export const NEEDS_PERSON = GROUPS.flatMap((group) => (group.needsPerson ? group.states : []));
 
 export function countOf(types: readonly RecordType[], states: readonly string[]): number {
   const counts = types.flatMap(({ counts }) => states.map((state) => counts[state] ?? 0));

@@ -22,7 +22,10 @@ const CURRENT = ["no_leader", "pending", "waiting", "request", "parked", "ended"
 const COMMAND = /(; \d+ dead letters?)?: (see )?`molecule [^`]*`/;
 const INSTANT = /\d{4}-\d\d-\d\dT[\d:.]+Z/g;
 
-function headline(execution: Execution, isSettled: boolean): [string, "info" | "warning" | "danger"] {
+function headline(
+  execution: Execution,
+  isSettled: boolean,
+): [string, "info" | "warning" | "danger"] {
   switch (execution.state) {
     case "PENDING":
       return ["Waiting to start", "info"];
@@ -64,7 +67,10 @@ export function Explanation({ execution }: { execution: Execution }) {
   const hasOwnText = Boolean(error) || state === "COMPLETED" || state === "IN_DOUBT";
   const current = hasOwnText ? [] : answers.filter(({ question }) => CURRENT.includes(question));
   const shown = [...current, ...moves.toReversed()].slice(0, ANSWERS_MAX);
-  const [title, tone] = headline(execution, deadLetters > 0 && !hasOpen && !problemCounts({ ...execution, dead_letters: 0 }));
+  const [title, tone] = headline(
+    execution,
+    deadLetters > 0 && !hasOpen && !problemCounts({ ...execution, dead_letters: 0 }),
+  );
   const action = execution.approvals?.length ? (
     <LinkButton small href="/approvals">
       Open approvals
@@ -119,7 +125,9 @@ export function Explanation({ execution }: { execution: Execution }) {
           <AnswerText {...{ answer, execution }} />
         </p>
       ))}
-      {why.data?.next_step && (hasOpen || state !== "COMPLETED") && <NextStep step={why.data.next_step} failure={execution} />}
+      {why.data?.next_step && (hasOpen || state !== "COMPLETED") && (
+        <NextStep step={why.data.next_step} failure={execution} />
+      )}
       <ErrorNotice error={why.error} retry={why.refetch} />
       {why.data && (
         <details className={styles.history}>

@@ -71,6 +71,8 @@ async def test_each_item_reports_whether_its_record_has_arrived(billing):
     items = (await billing.node.read("bulk_items", name))["items"]
     results = [(one["result"], one.get("record")) for one in items]
     assert results == [("arrived", None), ("failed_again", "payment 3")]
+    (listed,) = (await billing.node.read("bulks", ""))["items"]
+    assert (listed["done"], listed["results"]) == (2, {"arrived": 1, "failed_again": 1})
 
 
 @pytest.mark.parametrize("on_error", ["dead_letter", "fail"])
