@@ -215,8 +215,16 @@ async def test_credentials_reach_sites_unless_they_are_set_locally(hybrid):
         assert [await token_of(east), await token_of(west)] == ["shared", "west-only"]
 
         await east.put(f"{path}/t", {"value": "local"})
+        west.proxy.cut()
         await hub.put(f"{path}/t", {"value": "rotated"})
         await hub.request("DELETE", f"{path}/t/sites/west")
+        await rollout(hybrid, "secrets", "rolling_out", east="deployed", west="undelivered")
+        texts = [item["text"] for item in (await hub.read("attention"))["items"]]
+        assert "west lacks a credential of secrets" in texts
+        await hybrid.reconnect("west")
+        at_west = await hub.request("GET", f"{API}/attention", headers={"molecule-site": "west"})
+        assert "There is no backup" in [item["title"] for item in at_west.json()["items"]]
+        assert "unchecked" not in [item["kind"] for item in at_west.json()["items"]]
         sites = await rollout(hybrid, "secrets", "complete")
         assert sites["east"]["credentials"][0]["state"] == "local"
         assert [await token_of(east), await token_of(west)] == ["local", "rotated"]
