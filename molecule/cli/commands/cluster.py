@@ -124,9 +124,11 @@ def status(*, expired_certificate_ok: ExpiredOk = False, shared: CommonOptions =
             standby.print_lag(cluster)
     print()
     output.print_table(view["nodes"], node_columns(view["nodes"]))
-    print()
-    print(attention["summary"] if attention else "This node cannot report what needs attention")
-    for item in attention["items"] if attention else ():
+    if attention is None:
+        output.print_status("this node cannot report what needs attention; see: molecule doctor")
+        return
+    print(f"\n{attention['summary']}")
+    for item in attention["items"]:
         print(f"- {item['title']}. {item['text']}. See: {item['command']}")
 
 

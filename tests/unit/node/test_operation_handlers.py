@@ -46,7 +46,8 @@ def service(tmp_path: Path) -> GatewayService:
 
 
 def test_every_operation_has_a_handler(service: GatewayService) -> None:
-    assert set(service._queries.handlers) == wire_names(ReadOperation)
+    # The service makes the account of what needs attention from other reads.
+    assert {*service._queries.handlers, "attention"} == wire_names(ReadOperation)
     assert set(service._actions.handlers) == wire_names(ActionOperation)
 
 

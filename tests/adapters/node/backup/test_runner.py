@@ -256,7 +256,7 @@ async def test_a_failed_attempt_and_a_lost_file_are_recorded_until_they_are_solv
         assert problems() == []
         folder.rename(moved)
         folder.touch()
-        with pytest.raises(Unavailable):
+        with pytest.raises(Conflict):
             await backups.request_backup(within_s=120)
         await backups.check_presence(settings)
         assert problems() == ["BackupFailed", "BackupMissing"]

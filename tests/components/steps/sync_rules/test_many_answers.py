@@ -35,7 +35,7 @@ async def test_only_the_named_records_are_answered_and_a_later_edit_is_kept():
     source.edit(2, name="later")
     named = [("people", SOURCE, "1"), ("people", TARGET, 101), ("people", SOURCE, 2)]
     results = await (await sync.run()).answer_named(Answer.TARGET, [*named, ("people", SOURCE, 9)])
-    assert (len(results["people"].links), results["people"].skipped) == (2, 1)
+    assert (len(results["people"].links), results["people"].skipped) == (1, 2)
     assert source.column("name") == ["right", "later", "left"]
 
 

@@ -52,12 +52,10 @@ def test_cluster_status_names_what_fires(shell: Shell, service: FakeGatewayServi
         "nodes": [],
         "counts": {},
     }
-    firing = {"name": "PendingOldest", "labels": {"process": "orders"}}
-    service.resources["cluster"] = {
-        **fields,
-        "alerts": [firing, {"name": "QuorumAtRisk", "labels": {}}],
-    }
-    assert (
-        "PendingOldest process=orders, QuorumAtRisk; see: molecule alert list"
-        in shell.run("cluster", "status").stdout
-    )
+    service.resources["cluster"] = fields
+    item = {"title": "2 alerts firing", "text": "A disk is slow", "command": "molecule alert list"}
+    service.resources["attention"] = {"summary": "1 thing needs attention", "items": [item]}
+    assert shell.run("cluster", "status").stdout.splitlines()[-2:] == [
+        "1 thing needs attention",
+        "- 2 alerts firing. A disk is slow. See: molecule alert list",
+    ]
