@@ -11,6 +11,7 @@ from tests.cluster.polling import retry_until_success, wait_for
 pytestmark = [pytest.mark.slow, pytest.mark.asyncio(loop_scope="session")]
 
 API = "/api/v1"
+SHOP = "{environment: shop, triggers: {hook: on}}"
 HOOK = """\
 molecule: 2
 process: hook
@@ -47,7 +48,7 @@ async def test_problems_are_shown_until_they_are_solved(
     backups = tmp_path / "backups"
     monkeypatch.setenv("MOLECULE_BACKUP__TO", str(backups))
     async with Cluster(tmp_path) as cluster:
-        files = {"processes/hook.yaml": HOOK, "environments/shop.yaml": "environment: shop"}
+        files = {"processes/hook.yaml": HOOK, "environments/shop.yaml": SHOP}
         await cluster.deployed(files, "shop")
         await shows(cluster)
 
