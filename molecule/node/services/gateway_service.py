@@ -213,7 +213,11 @@ class GatewayService:
         return reply
 
     async def _attention(self, request: d.ReadRequest) -> d.ReadReply:
-        call = ApiCall(GET_ATTENTION, "", {}, request.credentials)
+        # This cluster makes the account of a site too, and relays only the reads of its sources.
+        credentials = d.Credentials()
+        credentials.CopyFrom(request.credentials)
+        credentials.site = ""
+        call = ApiCall(GET_ATTENTION, "", {}, credentials)
         view = await self._guard.run(call, AttentionReader(self.entry.read, request).account)
         return d.ReadReply(json=lossless_json.dumps(view), age_ms=self._age_ms())
 
