@@ -66,7 +66,7 @@ def bulk(views: Mapping[str, Json]) -> Json:
         total["refusals"] = dict(sum((Counter(part.get("refusals")) for part in parts), Counter()))
         if any("results" in part for part in parts):
             # A site of the previous release reports no results.
-            results = (Counter(x.get("results", {UNCHECKED: x.get("done", 0)})) for x in parts)
+            results = (Counter[str](x.get("results", {UNCHECKED: x.get("done", 0)})) for x in parts)
             total["results"] = dict(sum(results, Counter()))
         ended_at_ms = max(part.get("ended_at_ms", 0) for part in parts)
         return total | {"ended_at_ms": 0 if "running" in states else ended_at_ms}

@@ -133,8 +133,8 @@ def _sync(sync: View) -> Concern | None:
         return None
     command = f"molecule sync status {sync['process']} --environment {sync['environment']}"
     concern = _concern("sync", "problem", f"{with_places([sync])} is out of sync", text, command)
-    subject = {name: sync[name] for name in ("environment", "process", "site") if name in sync}
-    return concern | {"subject": subject}
+    concern["subject"] = {x: sync[x] for x in ("environment", "process", "site") if x in sync}
+    return concern
 
 
 def _decisions(sources: Sources) -> Iterator[Concern]:
