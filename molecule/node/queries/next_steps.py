@@ -135,7 +135,7 @@ class NextSteps:
             failure = replace(failure, connection=connection, credentials=credentials)
         advice = next_steps.next_step(failure)
         is_row = failure.details.keys() & {"file", "record", "place"}
-        return next_steps.after_writes(advice) if is_row else advice
+        return next_steps.after_writes(advice, failure.code) if is_row else advice
 
     async def _connections(
         self, environment: str, process: ProcessName, version: str

@@ -121,13 +121,14 @@ def _advice(failure: FailedStep) -> NextStep:
     return _for_credential(failure) or _for_connection(failure) or _for_document(failure)
 
 
-def after_writes(advice: NextStep) -> NextStep:
+def after_writes(advice: NextStep, code: str = "") -> NextStep:
     """Add to the advice about a bad value that the other rows of its input may be delivered."""
     if advice["kind"] != "value":
         return advice
+    way = "Correct the row in its dead letter" if code == "bad_record" else "Use `molecule repair`"
     text = (
         "Other rows of this input may already be written, and a new delivery writes them again. "
-        "Use `molecule repair`, or deliver only the missing rows."
+        f"{way}, or deliver only the missing rows."
     )
     return advice | {"text": f"{advice['text']} {text}"}
 

@@ -64,7 +64,9 @@ export function DeadLetterDialog({ deadLetter, onClose }: Props) {
         items={{
           State: <DeadLetterState state={deadLetter.state} />,
           Process: `${deadLetter.process} in ${deadLetter.environment}`,
-          Record: deadLetter.record && <Guarded text={deadLetter.record} />,
+          Record: !deadLetter.next_step && deadLetter.record && (
+            <Guarded text={deadLetter.record} />
+          ),
           Origin: <Origin deadLetter={deadLetter} />,
           Failed: <Time ms={deadLetter.at_ms} exact />,
           Resolved: resolvedMs ? <Time ms={resolvedMs} exact /> : null,

@@ -75,3 +75,24 @@ async def test_a_corrected_record_is_checked_and_typed_by_the_schema_of_its_read
     load.begins_at = "next"
     load.input = payload.encode_documents([replace(letter, value={"amount": "10"})])
     assert (await load.outcome()).values == [11]
+
+
+@pytest.mark.parametrize(
+    ("options", "text", "corrected", "row"),
+    [
+        (
+            "format: csv, layout: {decimal: ',', kinds: {n: decimal}}",
+            "id;n\n007;x\n",
+            {"id": "007", "n": "1,5"},
+            {"id": "007", "n": 1.5},
+        ),
+        ("format: json_lines", '{"n": 1}\n{"n": \n', '{"n": 2}', {"n": 2}),
+    ],
+)
+async def test_a_correction_is_read_like_the_file(options, text, corrected, row):
+    read = f"{{id: rows, type: split, on_error: dead_letter, {options}}}"
+    first = LoadHistory().load(f"steps: [{read}, {{id: next, type: map, to: n}}]", {}, text)
+    ((letter, *_),) = (await first.outcome()).dead_letters
+    definition = first.packages.opened.process.definition
+    record = corrected_records.read(definition, "next", replace(letter, value=corrected))
+    assert (record.value, "cells" in record.properties) == (row, False)
