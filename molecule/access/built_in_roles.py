@@ -70,7 +70,9 @@ _OPERATOR: Final = _permissions(
 )
 _SYNC_OPERATOR: Final = _permissions(sync="plan compare fix approve resolve undo")
 _AUTHOR: Final = _permissions(
-    connection="use test", process="apply plan export delete plan_delete", promotion="withdraw"
+    connection="use test",
+    process="apply plan export delete plan_delete",
+    promotion="request withdraw",
 )
 _DESIGNER: Final = _permissions(
     draft="list read create save delete", process="design dry_run log_level", site="design"
@@ -113,7 +115,7 @@ BUILT_IN_ROLES: Final[Mapping[str, Role]] = {
         _role(
             "designer",
             _VIEWER | _LAUNCHER | _AUTHOR | _DESIGNER | _SYNC_OPERATOR,
-            "Draft, apply, delete, dry-run and run processes.",
+            "Draft, apply, delete, dry-run and run processes, and request promotions.",
         ),
         _role(
             "deployer",

@@ -510,7 +510,11 @@ class Runtime:
                 health=self._health,
                 certificates=self._certificates,
                 diagnostics=NodeDiagnostics(
-                    config, opened.folder.generation.state, self._driver.links, opened.storage_key
+                    config,
+                    opened.folder.generation.state,
+                    self._driver.links,
+                    opened.storage_key,
+                    lambda: self._documents.backups.settings,
                 ).view,
                 freshness=self._freshness,
                 stalled_voters=lambda: self._agent.core.stalled_voters,

@@ -15,6 +15,7 @@ from typing import Any, Final
 from molecule.cluster.views.promotion_views import needs_any
 from molecule.config import NodeConfig
 from molecule.model.errors import Conflict, InvalidInput, MoleculeError
+from molecule.node.backup import stored_settings
 from molecule.node.backup.writer_and_key_selection import encryption_keys
 from molecule.node.clocks import cluster_clock
 from molecule.node.standby import fence_files
@@ -77,14 +78,14 @@ async def recover(
 
 
 async def _read_ledger(config: NodeConfig, replica: StoredReplica) -> LedgerResult:
-    if config.backup is None:
+    if (settings := stored_settings.in_effect(config, replica.machine.state)) is None:
         return LedgerResult(problem="a cluster without the `backup` setting has no ledger")
     try:
         keys = await encryption_keys(config)
     except MoleculeError as error:
         return LedgerResult(problem=f"the ledger's key cannot be read: {error.message}")
     search = LedgerSearch(config.cluster, replica.all_members(), keys)
-    return await search.run(replica.machine.state, config.backup)
+    return await search.run(replica.machine.state, settings)
 
 
 def _was_interrupted(replica: StoredReplica) -> bool:

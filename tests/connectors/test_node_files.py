@@ -40,6 +40,7 @@ OF_NODE = (
 IN_FOLDERS = (
     "backups/1.backup",
     "backups/1.log",
+    "mounted/molecule-cluster-backups/1.backup",
     "n1/data/fenced-1/generations/1/state.db",
     "n2/data/fenced-12/unreplicated.json",
     "n1/data/before-upgrade/state.db",

@@ -1,10 +1,6 @@
 /** A manager follows the link in a notification on a phone, signs in and decides. */
 
-import { execFileSync } from "node:child_process";
-import { mkdirSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
 import { expect, expectAccessible } from "../fixtures";
-import { PYTHON, ROOT } from "../startCluster";
 import { test } from "./newUser";
 
 const PASSWORD = "a-test-only-password";
@@ -26,22 +22,15 @@ steps:
 
 test.use({ viewport: { width: 375, height: 740 } });
 
-test("a manager decides from a link", async ({ page, cluster, arrived, expectedErrors }) => {
+test("a manager decides from a link", async ({
+  page,
+  cluster,
+  admin: { molecule, api, apply },
+  arrived,
+  expectedErrors,
+}) => {
   test.setTimeout(300_000);
   expectedErrors.push(/40[34].*\/approvals\//);
-  function molecule(words: string, input = "") {
-    const command = ["-m", "molecule", ...words.split(" "), "--context", cluster.context];
-    execFileSync(PYTHON, command, { cwd: ROOT, input });
-  }
-  async function api(path: string, data?: object) {
-    const response = await page.request.fetch(`${cluster.url}/api/v1${path}`, {
-      method: data ? "POST" : "GET",
-      headers: { authorization: `Bearer ${cluster.adminToken}` },
-      data,
-    });
-    await expect(response).toBeOK();
-    return response.json();
-  }
   async function signIn(user: string, link: string) {
     await page.context().clearCookies();
     await page.goto(link);
@@ -58,14 +47,9 @@ auth: {type: api_key, header: X-API-Key}`,
 connections: {chat: {base_url: "${cluster.systems}/api", credential: key}}
 routes: {managers: {by: slack, connection: chat, credential: path, group: 0s}}`,
   };
-  for (const [name, text] of Object.entries(files)) {
-    const file = join(cluster.folder, name);
-    mkdirSync(dirname(file), { recursive: true });
-    writeFileSync(file, text);
-  }
   molecule("credential set key --file - --environment dev", cluster.apiKey);
   molecule("credential set path --file - --environment dev", `${cluster.systems}/api/orders`);
-  molecule(`apply -f ${cluster.folder} --environment dev`);
+  apply(files);
   const permissions = "approval.list,approval.read,approval.decide";
   molecule(`role create approver --permission ${permissions},payload.read`);
   molecule(`role create blind --permission ${permissions}`);

@@ -1,10 +1,6 @@
 /** The behaviour that all dialogs, buttons and lists share, on a cluster that is no hub. */
 
-import { execFileSync } from "node:child_process";
-import { mkdirSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
 import { expect, expectAccessible } from "../fixtures";
-import { PYTHON, ROOT } from "../startCluster";
 import { test } from "./newUser";
 
 const process = (name: string, step: string) =>
@@ -26,27 +22,12 @@ const FILES = {
 test("input and positions are kept, and each action is sent once", async ({
   page,
   user,
-  cluster,
+  admin: { api, apply },
 }) => {
   test.setTimeout(360_000);
-  async function api(path: string, data?: object) {
-    const response = await page.request.fetch(`${cluster.url}/api/v1${path}`, {
-      method: data ? "POST" : "GET",
-      headers: { authorization: `Bearer ${cluster.adminToken}` },
-      data,
-    });
-    await expect(response).toBeOK();
-    return response.json();
-  }
   const submit = (process: string, input = {}) =>
     api("/executions", { environment: "dev", process, input });
-  for (const [name, text] of Object.entries(FILES)) {
-    const path = join(cluster.folder, name);
-    mkdirSync(dirname(path), { recursive: true });
-    writeFileSync(path, text);
-  }
-  const apply = ["apply", "-f", cluster.folder, "--environment", "dev"];
-  execFileSync(PYTHON, ["-m", "molecule", ...apply, "--context", cluster.context], { cwd: ROOT });
+  apply(FILES);
   for (let count = 0; count < 130; count++) await submit("orders");
   await submit("purchase");
   await submit("check", { email: "none" });

@@ -3,6 +3,7 @@
 import type { Locator, Page } from "@playwright/test";
 import { test as base, expect } from "../fixtures";
 import { startPython } from "../startCluster";
+import { administrator } from "./administrator";
 
 /** The description that `tests/console/empty_cluster.py` prints. */
 export interface EmptyCluster {
@@ -67,6 +68,7 @@ export class NewUser {
 
 interface Fixtures {
   cluster: EmptyCluster;
+  admin: ReturnType<typeof administrator>;
   /** The one-time link that `molecule console` prints. */
   link: string;
   /** A user who has opened that link and sees the overview. */
@@ -85,6 +87,7 @@ export const test = base.extend<Fixtures>({
     },
     { timeout: 120_000 },
   ],
+  admin: ({ cluster, request }, use) => use(administrator(cluster, request)),
   link: async ({ cluster }, use) => {
     const command = ["molecule", "console", "--print-url", "--context", cluster.context];
     const { line, stop } = await startPython(command);

@@ -1,10 +1,6 @@
 /** Promote a process to a new environment, and find the work that it does there. */
 
-import { execFileSync } from "node:child_process";
-import { mkdirSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
 import { expect, expectAccessible } from "../fixtures";
-import { PYTHON, ROOT } from "../startCluster";
 import { test } from "./newUser";
 
 const PROCESS = `molecule: 2
@@ -21,22 +17,11 @@ test("a first promotion asks for its connection and its trigger", async ({
   page,
   user,
   cluster,
+  admin: { molecule, apply },
   arrived,
   expectedErrors,
 }) => {
   test.setTimeout(240_000);
-  function molecule(words: string[], input = "") {
-    const command = [
-      "-m",
-      "molecule",
-      ...words,
-      "--environment",
-      "dev",
-      "--context",
-      cluster.context,
-    ];
-    execFileSync(PYTHON, command, { cwd: ROOT, input });
-  }
   const shop = { base_url: `${cluster.systems}/api`, credential: "dev-key" };
   const files = {
     "processes/orders.yaml": PROCESS,
@@ -47,13 +32,8 @@ test("a first promotion asks for its connection and its trigger", async ({
       triggers: { orders: true },
     }),
   };
-  for (const [name, text] of Object.entries(files)) {
-    const path = join(cluster.folder, name);
-    mkdirSync(dirname(path), { recursive: true });
-    writeFileSync(path, text);
-  }
-  molecule(["credential", "set", "dev-key", "--file", "-"], cluster.apiKey);
-  molecule(["apply", "-f", cluster.folder]);
+  molecule("credential set dev-key --file - --environment dev", cluster.apiKey);
+  apply(files);
   const field = (name: string) => page.getByLabel(name, { exact: true });
   const sidebar = page.getByRole("navigation", { name: "Main" });
   await expect(sidebar.getByRole("link")).toHaveCount(8);
@@ -97,7 +77,7 @@ test("a first promotion asks for its connection and its trigger", async ({
   await expect(page.getByRole("link", { name: "Trigger off" })).toBeVisible();
   await expect(page.getByText("In sync")).toHaveCount(0);
 
-  molecule(["execution", "submit", "orders", "--input", '{"number": "SO-4711"}', "--wait", "30s"]);
+  molecule('execution submit orders --environment dev --input {"number":"SO-4711"} --wait 30s');
   await field("Find anything").fill("SO-4711");
   await page.keyboard.press("Enter");
   await expect(page).toHaveURL(/executions\/e/);

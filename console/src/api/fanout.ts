@@ -19,6 +19,9 @@ interface HubFields {
   withheld?: string[];
   sites_not_covered?: UncoveredSites[];
   site_warnings?: string[];
+  /** In an error, the offline sites that will get the order, if nothing else has failed. */
+  waiting_sites?: string[];
+  order_notes?: string[];
 }
 
 /** Return the hub's fields of any response or error. */

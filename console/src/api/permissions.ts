@@ -24,6 +24,8 @@ export interface Need {
   anywhere?: boolean;
 }
 
+const SITE_PERMISSIONS = ["site.list", "site.read", "site.control"];
+
 function matches(pattern: string, name: string): boolean {
   const source = pattern.replace(/[.+^${}()|\\]/g, "\\$&").replaceAll("[!", "[^");
   try {
@@ -48,7 +50,7 @@ function gives(right: Right, { permission, environment, process, anywhere = fals
 /** Return whether a right counts here. The hub filters its lists of sites by such rights. */
 function applies({ site: selector }: Right, { site }: Caller, need: Need): boolean {
   if (!selector) return true;
-  if (!site) return Boolean(need.anywhere) && ["site.list", "site.read"].includes(need.permission);
+  if (!site) return Boolean(need.anywhere) && SITE_PERMISSIONS.includes(need.permission);
   const labels = Object.entries(site.labels ?? {}).map((pair) => pair.join("="));
   return selector === site.name || selector.split(",").every((term) => labels.includes(term));
 }

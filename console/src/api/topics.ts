@@ -29,7 +29,7 @@ const ROUTES: Record<string, string[]> = {
   access: [
     ...CALLER_KEY,
     ...["/users", "/roles", "/grants", "/tokens", "/sessions", "/totp"],
-    ...["/environments", "/promotions", "/deployments", "/drafts$"],
+    ...["/environments", "/promotion", "/deployments", "/drafts$"],
   ],
 };
 

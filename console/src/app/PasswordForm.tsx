@@ -72,20 +72,7 @@ export function PasswordForm({ isPrimary = true, enrolls }: Props) {
           />
         </>
       ) : (
-        <TextField
-          label="Code"
-          hint={
-            newKey
-              ? "Enter the six digits that the app shows."
-              : "Enter the six digits from your authenticator app, or a recovery code."
-          }
-          value={code}
-          onChange={setCode}
-          autoComplete="one-time-code"
-          spellCheck={false}
-          autoFocus
-          required
-        />
+        <CodeField isFirst={!!newKey} value={code} onChange={setCode} />
       )}
       <ErrorNotice error={submit.error} />
       <Button type="submit" variant={isPrimary ? "primary" : "default"} busy={submit.isPending}>
@@ -97,6 +84,29 @@ export function PasswordForm({ isPrimary = true, enrolls }: Props) {
         </Button>
       )}
     </form>
+  );
+}
+
+export function CodeField(props: {
+  isFirst?: boolean;
+  value: string;
+  onChange: (code: string) => void;
+}) {
+  const { isFirst, ...field } = props;
+  return (
+    <TextField
+      {...field}
+      label="Code"
+      hint={
+        isFirst
+          ? "Enter the six digits that the app shows."
+          : "Enter the six digits from your authenticator app, or a recovery code."
+      }
+      autoComplete="one-time-code"
+      spellCheck={false}
+      autoFocus
+      required
+    />
   );
 }
 

@@ -9,7 +9,7 @@ import type { ButtonProps } from "./Button";
 import { TextField } from "./fields";
 import { siteList } from "./siteNames";
 import { ErrorNotice } from "./status";
-import { toast } from "./Toasts";
+import { toast, toastWaitingOrder } from "./Toasts";
 import type { ToastLink } from "./Toasts";
 import { InputScope, InputScopeContext, useUnsaved } from "./unsaved";
 
@@ -145,7 +145,13 @@ export function ActionDialog<Value>(props: ActionProps<Value> & { onClose: () =>
   const [reason, setReason] = useState("");
   const action = useAction(async () => {
     if (await props.first?.run()) return;
-    const value = await props.run(reason.trim());
+    let value: Value;
+    try {
+      value = await props.run(reason.trim());
+    } catch (error) {
+      toastWaitingOrder(error);
+      return onClose();
+    }
     const message = typeof done === "string" ? done : done(value);
     const results = hubFields(value).site_results ?? [];
     const applied = results.filter(({ outcome }) => outcome === "applied");

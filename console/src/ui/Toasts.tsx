@@ -4,6 +4,7 @@ import { hubFields } from "@/api/fanout";
 import { queryClient } from "@/api/queries";
 import { liveHref, SITE } from "@/api/site";
 import { withControlNames } from "./controlNames";
+import { siteList } from "./siteNames";
 
 export interface ToastLink {
   label: string;
@@ -13,7 +14,7 @@ export interface ToastLink {
 interface Toast {
   id: number;
   message: string;
-  tone: "success" | "danger";
+  tone: "success" | "warning" | "danger";
   link?: ToastLink;
 }
 
@@ -31,6 +32,20 @@ export function toast(message: string, tone: Toast["tone"] = "success", link?: T
     toasts = toasts.filter((each) => each.id !== id);
     notify();
   }, SHOWN_MS);
+}
+
+/** Report an error that only means that an order waits for offline sites. Throws any other. */
+export function toastWaitingOrder(error: unknown): void {
+  const { waiting_sites: waiting, order_notes: notes = [], site_results = [] } = hubFields(error);
+  if (!waiting) throw error;
+  const applied = site_results.filter(({ outcome }) => outcome === "applied");
+  const parts = [
+    applied.length && `Applied at ${siteList(applied)}`,
+    `The order waits for ${siteList(waiting.map((site) => ({ site })))} to reconnect`,
+    ...notes,
+  ];
+  const link = SITE ? undefined : { label: "Show waiting orders", href: "/sites" };
+  toast(`${parts.filter(Boolean).join(". ")}.`, "warning", link);
 }
 
 function subscribe(listener: () => void) {

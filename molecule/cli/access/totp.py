@@ -1,4 +1,4 @@
-"""The `molecule totp` commands: list and reset second factors."""
+"""The `molecule totp` commands: list, reset and turn off second factors."""
 
 from typing import Annotated, Final
 
@@ -30,4 +30,16 @@ def reset(
     """Remove a user's authenticator app and recovery codes, and end their sessions."""
     options.confirm(f"Remove the second factor of {user}?", assume_yes=yes)
     call = routes.RESET_SECOND_FACTOR.request(f"reset the second factor of {user}", user)
+    shared.request_and_print(call)
+
+
+@app.command
+def off(
+    code: Annotated[str, Parameter(help="A code from your app, or a recovery code.")],
+    *,
+    shared: CommonOptions = SHARED,
+) -> None:
+    """Remove your own authenticator app and recovery codes."""
+    body = {"code": code}
+    call = routes.TURN_OFF_SECOND_FACTOR.request("turn off your second factor", body=body)
     shared.request_and_print(call)

@@ -1,9 +1,9 @@
-"""The `molecule site` commands that enrol, label and remove sites."""
+"""The `molecule site` commands that enrol, label and remove sites, and withdraw their orders."""
 
 import shlex
 from collections.abc import Sequence
 from dataclasses import asdict
-from typing import Annotated, Any
+from typing import Annotated, Any, Literal
 
 from cyclopts import Parameter
 
@@ -202,6 +202,23 @@ def remove(name: _Name, *, yes: _Yes = False, shared: CommonOptions = SHARED) ->
     )
     if send(routes.REMOVE_SITE.request(f"remove site {name}", name), shared):
         print(f"removed site {name}; it keeps running on its own")
+
+
+def withdraw(
+    site: _Name,
+    kind: Annotated[
+        Literal["process", "trigger", "connection"], Parameter(help="What was paused or resumed.")
+    ],
+    name: Annotated[str, Parameter(help="Name of the process or the connection.")],
+    *,
+    environment: Annotated[str, Parameter(help="Environment of the order.")],
+    shared: CommonOptions = SHARED,
+) -> None:
+    """Withdraw a pause or a resume that a site has not applied."""
+    body = {"environment": environment, "kind": kind, "name": name}
+    request = routes.WITHDRAW_ORDER.request(f"withdraw the order for {name}", site, body=body)
+    if order := send(request, shared):
+        print(f"withdrew the {order['action']} of {kind} {name}; {site} keeps its current state")
 
 
 def send(request: ApiRequest, shared: CommonOptions) -> Any:

@@ -13,6 +13,7 @@ _COMMANDS: Final = (
     ("disconnect", "enrolment:disconnect", "Disconnect this site. Its processes keep running."),
     ("policy", "policy:app", "Show or change what this site shares with its hub and lets it do."),
     ("label", "enrolment:label", "Set or remove labels of a site."),
+    ("withdraw", "enrolment:withdraw", "Withdraw a pause or a resume that waits for a site."),
     ("remove", "enrolment:remove", "Remove a site, and revoke its access at once."),
     ("keys", "link_keys:keys", "Show the public keys for which events are encrypted."),
     ("ca", "link_keys:ca", "Show or rotate this hub's link CA."),

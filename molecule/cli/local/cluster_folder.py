@@ -17,7 +17,7 @@ import secrets
 import socket
 import zlib
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, Final
 
@@ -237,6 +237,25 @@ def write_joined(
     if not (folder / "ca.pem").exists():
         (folder / "ca.pem").write_text(join_response["ca"], encoding="ascii")
     _write_node_list(folder, nodes)
+
+
+def make_hub(node: LocalNode) -> bool:
+    """Give a voter the `hub` setting with a free port. Return whether it lacked the setting."""
+    text = node.config.read_text(encoding="utf-8")
+    settings = yaml.safe_load(text)
+    if node.role != "voter" or settings.get("hub"):
+        return False
+    added = _hybrid_settings(
+        replace(node, link_port=free_ports(1, first=None, reserve=True)[0]), {"hub": {}}
+    )
+    # Appending keeps the user's comments, but works only for a file in block style.
+    appended = f"{text.rstrip()}\n{yaml.safe_dump(added)}"
+    try:
+        yaml.safe_load(appended)
+    except yaml.YAMLError:
+        appended = yaml.safe_dump(settings | added, sort_keys=False)
+    node.config.write_text(appended, encoding="utf-8")
+    return True
 
 
 def _hybrid_settings(node: LocalNode, join_response: Mapping[str, Any]) -> dict[str, Any]:

@@ -305,6 +305,9 @@ async def up(
         raise LocalClusterError(
             f"without {', '.join(without)}, the remaining voters do not form a majority"
         )
+    if hub and (changed := list(filter(cluster_folder.make_hub, cluster.files.nodes))):
+        report("making the cluster a hub, which restarts its voters")
+        await asyncio.gather(*(cluster.stop(node) for node in changed if node in to_start))
     errors, accepts_work = await _start_nodes(cluster, to_start)
     healthy = [node for node in to_start if node.id not in errors]
     if accepts_work:

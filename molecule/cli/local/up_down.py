@@ -49,7 +49,7 @@ def up(
         Parameter(help="Make the last voter of a new cluster a witness, which runs no work."),
     ] = False,
     hub: Annotated[
-        bool, Parameter(help="Make a new cluster a hub, with one port for site links per voter.")
+        bool, Parameter(help="Make the cluster a hub, with one port for site links per voter.")
     ] = False,
     name: Annotated[str | None, Parameter(help="Name of a new cluster. Default: local.")] = None,
     first_port: Annotated[
@@ -79,9 +79,9 @@ def up(
 ) -> None:
     """Start a local cluster in the background."""
     _validate_options(nodes, worker_nodes, first_port, hub=hub, name=name)
-    if (hub or name) and cluster_folder.exists(folder):
+    if name and cluster_folder.exists(folder):
         output.print_status(
-            f"--hub and --name are ignored because a cluster already exists in {folder}; its "
+            f"--name is ignored because a cluster already exists in {folder}; its "
             "settings are in each node's config.yaml"
         )
     if witness and nodes == 1:

@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING, Final
 
 from molecule.model.naming.members_file import FILE as MEMBERS
 from molecule.model.runtime.storage_cipher import KEY_FILE
+from molecule.model.settings.backup_settings import RESERVED_FOLDER
 from molecule.support import recent_log
 
 if TYPE_CHECKING:
@@ -124,6 +125,8 @@ class NodeFiles:
 
     def is_backup(self, url: str) -> bool:
         """Return whether the URL of an object or a prefix is in the cluster's backup location."""
+        if RESERVED_FOLDER in url.split("/"):
+            return True
         return bool(self._backup_url) and f"{url}/".startswith(self._backup_url)
 
     def names_in(self, folder: Path) -> frozenset[str]:
@@ -132,7 +135,7 @@ class NodeFiles:
             return frozenset()
         real = os.path.realpath(folder)
         places = map(os.path.split, self._resolved_paths)
-        names = {name for parent, name in places if parent == real}
+        names = {RESERVED_FOLDER, *(name for parent, name in places if parent == real)}
         for parent, pattern in self._name_patterns:
             if parent == real:
                 names.update(filter(pattern.fullmatch, os.listdir(real)))  # noqa: PTH208
@@ -141,6 +144,8 @@ class NodeFiles:
     def _is_protected(self, real: str) -> bool:
         # This runs for every file, and strings are several times faster than `Path` objects.
         ancestors = [part or "/" for part in accumulate(real.split("/"), "{}/{}".format)]
+        if f"/{RESERVED_FOLDER}/" in f"{real}/":
+            return True
         if not self._resolved_paths.isdisjoint(ancestors) or _PROCESS_PATH.match(real):
             return True
         if any(

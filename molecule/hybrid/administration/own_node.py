@@ -22,7 +22,7 @@ from molecule.model.responses.administration.node_administration import (
     NodeCheckup,
     NodeReadiness,
 )
-from molecule.node.backup import destinations, log_segment
+from molecule.node.backup import destinations, log_segment, stored_settings
 from molecule.node.backup.runner import find_backups
 from molecule.support import recent_log
 
@@ -103,9 +103,9 @@ class OwnNode:
 
     async def _read_backups(self, _voter: str, _request: LinkMessage) -> NodeView:
         config = self._context.config
-        if config.backup is None:
-            raise Conflict(f"{config.id} has no `backup` setting: configure a backup destination")
-        names = await find_backups(destinations.open_destination(config.backup), config.cluster)
+        if (settings := stored_settings.in_effect(config, self._context.state())) is None:
+            raise stored_settings.missing(config)
+        names = await find_backups(destinations.open_destination(settings), config.cluster)
         names.sort(key=lambda name: (name["at"], int(name["index"])), reverse=True)
         items = [
             {

@@ -1,6 +1,7 @@
 """Carry out an action at every cluster that runs its environment or process."""
 
 from collections.abc import Awaitable, Sequence
+from contextlib import nullcontext
 
 from molecule.access import policy
 from molecule.access.grants import Resource
@@ -16,6 +17,7 @@ from molecule.model.hybrid.link_call_types import HUB
 from molecule.model.operations.declaration.placement import Reach
 from molecule.model.operations.request_fields import used_fields
 from molecule.node.access.api_call import ApiCall
+from molecule.node.access.audit import combined_requests
 from molecule.wire.v1 import door_pb2 as d
 
 
@@ -32,18 +34,23 @@ async def apply_everywhere(
     """Return the response with each cluster's result. Raises if a required cluster has failed."""
     operation, calls = call.operation, context.calls
     orders = OrderRecorder(context, clusters.actor, call, resource)
-    replies = await clusters.act(operation, call.name, dict.fromkeys(targets, call.arguments))
-    # These sites were asked only in case they still had the process.
-    absent = {name for name in unconfirmed if isinstance(replies.errors.get(name), NotFound)}
-    if remaining := [name for name in targets if name not in absent]:
-        targets = remaining
-        replies.errors = {name: one for name, one in replies.errors.items() if name not in absent}
-    await orders.record({**dict.fromkeys(replies.views), **replies.errors})
+    with orders.auditing():
+        replies = await clusters.act(operation, call.name, dict.fromkeys(targets, call.arguments))
+        # These sites were asked only in case they still had the process.
+        absent = {name for name in unconfirmed if isinstance(replies.errors.get(name), NotFound)}
+        if remaining := [name for name in targets if name not in absent]:
+            targets = remaining
+            replies.errors = {
+                name: one for name, one in replies.errors.items() if name not in absent
+            }
+        await orders.record({**dict.fromkeys(replies.views), **replies.errors})
     own = replies.views.get(HUB)
     # A caller whose grants name sites does not decide for the sites that are attached later.
     may_record = policy.allows(clusters.actor, operation.permission, resource)
     if is_standing and HUB not in targets and (replies.views or orders.deferred) and may_record:
-        recorded = await clusters.act(operation, call.name, {HUB: call.arguments})
+        # A record of success would contradict that of the waiting order.
+        with combined_requests.already_recorded() if orders.deferred else nullcontext():
+            recorded = await clusters.act(operation, call.name, {HUB: call.arguments})
         replies.errors |= recorded.found().errors
         own = recorded.views.get(HUB)
     exempt = await _exempt_sites(calls, call, resource, replies) if HUB in targets else ()
@@ -67,12 +74,13 @@ async def apply_at_site(
     orders: OrderRecorder, site: str, sending: Awaitable[d.ReadReply]
 ) -> d.ReadReply:
     """Return one site's reply to a pause or a resume, which is stored if the site is offline."""
-    try:
-        reply = await sending
-    except MoleculeError as error:
-        await orders.record({site: error})
-        orders.explain(error)
-        raise
+    with orders.auditing():
+        try:
+            reply = await sending
+        except MoleculeError as error:
+            await orders.record({site: error})
+            orders.explain(error)
+            raise
     await orders.record({site: None})
     return reply
 

@@ -8,6 +8,7 @@ from typing import Final
 
 import structlog
 
+from molecule.access.policy import ActorKind
 from molecule.hybrid.feature_interface import HybridContext
 from molecule.hybrid.link.record_commits import commit
 from molecule.hybrid.orders import standing
@@ -17,10 +18,12 @@ from molecule.hybrid.orders.records import (
     ORDERS,
     RESTORED,
     SITE_PAUSES,
+    WITHDRAWN_PAUSES,
     DroppedOrder,
     Order,
     Subject,
     site_of,
+    subject_of,
 )
 from molecule.hybrid.records import SITES
 from molecule.hybrid.routing import CallRouter
@@ -32,11 +35,15 @@ from molecule.model.operations.processes import PAUSE_PROCESS
 from molecule.node.clocks import aligned_timers
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.moves.unknown_pauses import UNKNOWN_PAUSES
+from molecule.node.replication.rejections import require_applied
+from molecule.wire.v1 import commands_pb2 as c
 
 _log = structlog.get_logger()
 
 _RETRY_S: Final = 1.0
 _BATCH: Final = 100
+_AUDIT_S: Final = 8.0
+_REASON_LENGTH_MAX: Final = 2048
 
 
 async def send(calls: CallRouter, site: str, order: Order, *, is_repeat: bool = False) -> None:
@@ -57,7 +64,8 @@ class OrderDelivery:
 
     def __init__(self, context: HybridContext) -> None:
         self._context = context
-        self._locks: defaultdict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
+        self.locks: defaultdict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
+        """Held while a site's orders are delivered."""
 
     async def serve(self, site: str, request: OrdersRequest) -> LinkMessage:
         """Deliver the orders of a site that has just connected."""
@@ -77,14 +85,14 @@ class OrderDelivery:
                 await aligned_timers.sleep(_RETRY_S)
                 await self._forget_removed_sites()
                 for site in {*map(site_of, context.records.all(ORDERS))}:
-                    if site in context.calls.links and not self._locks[site].locked():
+                    if site in context.calls.links and not self.locks[site].locked():
                         group.create_task(self._try_to_deliver(site))
 
     async def _forget_removed_sites(self) -> None:
         records = self._context.records
         changes = [
             kind.delete(name)
-            for kind in (ORDERS, DROPPED_ORDERS, SITE_PAUSES, UNKNOWN_PAUSES)
+            for kind in (ORDERS, DROPPED_ORDERS, SITE_PAUSES, WITHDRAWN_PAUSES, UNKNOWN_PAUSES)
             for name in self._context.state().access.kinds.get(kind.name, ())
             if site_of(name) not in records.all(SITES)
         ]
@@ -98,13 +106,14 @@ class OrderDelivery:
 
     async def _deliver_all(self, site: str) -> None:
         context = self._context
-        async with self._locks[site]:
+        async with self.locks[site]:
             while pending := self._pending(site):
                 name = pending[0]
                 order = context.records.all(ORDERS)[name]
                 version = context.records.version(ORDERS, name)
                 is_stale = order.is_stale(context.state().generation.restored_at_ms)
                 reason = RESTORED if is_stale else await _deliver(context, name, order)
+                await _audit(context, name, order, reason)
                 changes = [ORDERS.delete(name, expected=version)]
                 if reason is not None:
                     _log_dropped(site, order, reason)
@@ -157,6 +166,32 @@ async def _deliver(
     if not is_repeat:
         _log.info("site_order_delivered", site=site, action=order.operation, name=order.name)
     return None
+
+
+async def _audit(context: HybridContext, name: str, order: Order, reason: str | None) -> None:
+    """Record how a pending order has ended. `reason` is why it was dropped."""
+    subject = subject_of(name)
+    event = c.AuditEvent(
+        actor=f"{ActorKind.NODE}:{context.config.id}",
+        action="site.deliver_order",
+        operation="deliver_order",
+        target=subject.name,
+        environment=subject.environment,
+        outcome="succeeded" if reason is None else "failed",
+        error="" if reason is None else "order_dropped",
+        reason=(reason or "")[:_REASON_LENGTH_MAX],
+        request=order.caller.request,
+        node=context.config.id,
+        at_ms=wall_ms(),
+        count=1,
+        details={
+            "site": site_of(name),
+            "order": f"{order.action} {subject.noun}",
+            "author": order.caller.subject,
+        },
+    )
+    command = c.Command(version=1, append_audit=c.AppendAudit(events=[event]))
+    require_applied(await context.forwarder.propose_with_retry([command], within_s=_AUDIT_S))
 
 
 def _log_dropped(site: str, order: Order, reason: str) -> None:

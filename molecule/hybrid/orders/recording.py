@@ -1,6 +1,8 @@
 """On a hub, store a pause or a resume for the sites that it has not reached."""
 
 from collections.abc import Mapping, Sequence
+from contextlib import AbstractContextManager
+from typing import Final
 
 import structlog
 
@@ -17,6 +19,7 @@ from molecule.hybrid.orders.records import (
     ORDERS,
     RENEWED_PAUSES,
     SITE_PAUSES,
+    WITHDRAWN_PAUSES,
     Intent,
     Order,
     intent_of,
@@ -28,12 +31,15 @@ from molecule.model.errors import MoleculeError, NotFound, Unavailable
 from molecule.model.hybrid.link_call_types import HUB
 from molecule.model.hybrid.relay import CONTROL_SITE
 from molecule.node.access.api_call import ApiCall
+from molecule.node.access.audit import combined_requests
 from molecule.node.access.roles import site_grants
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.moves.unknown_pauses import UNKNOWN_PAUSES
 from molecule.wire.v1 import commands_pb2 as c
 
 _log = structlog.get_logger()
+
+_LISTED_MAX: Final = 100
 
 
 class OrderRecorder:
@@ -48,9 +54,14 @@ class OrderRecorder:
         self._given_at_ms = wall_ms()
         self.deferred: list[str] = []
         """The sites that will get the order later."""
+        self._has_only_deferred = False
         self._kept_paused: list[str] = []
         self._refusing: Sequence[str] = ()
         self._only_pausing: Sequence[str] = ()
+
+    def auditing(self) -> AbstractContextManager[None]:
+        """Audit the block's failed requests as pending, for the sites that will get the order."""
+        return combined_requests.holding_failures(lambda site: site in self.deferred)
 
     async def record(self, outcomes: Mapping[str, MoleculeError | None]) -> None:
         """Store the order for the unreachable sites. None means that a site has applied it."""
@@ -71,6 +82,8 @@ class OrderRecorder:
         except MoleculeError as error:
             _log.warning("site_order_not_stored", sites=self.deferred, reason=error.message)
             self.deferred = []
+        failed = sorted(site for site, error in outcomes.items() if error is not None)
+        self._has_only_deferred = bool(failed) and failed == self.deferred
         self._refusing = await self._lacking(intent, "", self.deferred)
         relay = self._call.operation.relay
         if self._call.operation.name in INTERRUPTIONS and relay and relay.opt_in:
@@ -123,8 +136,9 @@ class OrderRecorder:
         else:
             self.deferred.append(site)
             changes = [ORDERS.put(name, order)]
-        if name in records.all(UNKNOWN_PAUSES):
-            changes.append(UNKNOWN_PAUSES.delete(name))
+        for kind in (UNKNOWN_PAUSES, WITHDRAWN_PAUSES):
+            if name in records.all(kind):
+                changes.append(kind.delete(name))
         if intent.is_pause and self._is_for_one_site:
             changes.append(SITE_PAUSES.put(name, value=True))
         elif has_own_pause and not intent.is_pause:
@@ -178,4 +192,7 @@ class OrderRecorder:
                 f"The pause that was given with --site stays at {name_list(self._kept_paused)} "
                 "until you resume it with --site"
             )
-        MoleculeError.__init__(error, ". ".join(sentences), **error.facts)
+        facts = dict(error.facts)
+        if self._has_only_deferred:
+            facts |= {"waiting_sites": self.deferred[:_LISTED_MAX], "order_notes": sentences[2:]}
+        MoleculeError.__init__(error, ". ".join(sentences), **facts)

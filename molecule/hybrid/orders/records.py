@@ -70,6 +70,13 @@ class Order:
         intent = intent_of(self.operation, self.name, self.arguments)
         return intent is not None and intent.is_pause
 
+    @property
+    def action(self) -> str:
+        """`pause`, `freeze`, `stop` or `resume`."""
+        if self.operation in INTERRUPTIONS:
+            return self.operation
+        return "pause" if self.is_pause else "resume"
+
     def is_stale(self, restored_at_ms: int) -> bool:
         """Return whether a hub with this last restore must drop the order.
 
@@ -128,6 +135,8 @@ DROPPED_ORDERS: Final = RecordKind("site_order_dropped", DroppedOrder)
 """The latest dropped order for each site and subject, until a later order settles it."""
 SITE_PAUSES: Final = RecordKind("site_pause", bool)
 """Marks each subject that was paused with `--site`, until it is resumed at that site."""
+WITHDRAWN_PAUSES: Final = RecordKind("site_pause_withdrawn", bool)
+"""Exempts a site from the hub's earlier pause of a subject, until the next order for it."""
 RENEWED_PAUSES: Final = RecordKind("pause_renewed", int)
 """Under `ENVIRONMENT/NOUN/NAME`, when a pause was last given again. The hub's pause keeps its first
 time, which would lose against a resume that a site made in between.

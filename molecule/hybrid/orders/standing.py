@@ -10,6 +10,7 @@ from molecule.hybrid.orders.records import (
     ORDERS,
     RENEWED_PAUSES,
     SITE_PAUSES,
+    WITHDRAWN_PAUSES,
     Order,
     Subject,
     order_of,
@@ -37,7 +38,9 @@ def pauses(context: HybridContext, site: str, environment: str = "") -> dict[str
         if recorded:
             renewal = context.records.all(RENEWED_PAUSES).get("/".join(subject), 0) if pause else 0
             latest = max(renewal, *(one.at_ms for one in recorded))
-            orders[name] = _order(subject, replace(recorded[0], at_ms=latest))
+            withdrawal = state.access.get(WITHDRAWN_PAUSES.name, name)
+            if withdrawal is None or withdrawal.changed_at_ms < latest:
+                orders[name] = _order(subject, replace(recorded[0], at_ms=latest))
     return orders
 
 

@@ -6,7 +6,6 @@ from collections.abc import Iterator
 from molecule.hybrid.feature_interface import HybridContext
 from molecule.hybrid.orders.records import (
     DROPPED_ORDERS,
-    INTERRUPTIONS,
     ORDERS,
     RESTORED,
     Order,
@@ -22,13 +21,13 @@ def by_site(context: HybridContext) -> dict[str, list[View]]:
     """Return each site's `SiteOrderShape`s, whatever the caller may see."""
     views: dict[str, list[View]] = defaultdict(list)
     for name, order, reason in _unsettled(context):
-        subject, verb = subject_of(name), "pause" if order.is_pause else "resume"
+        subject = subject_of(name)
         views[site_of(name)].append(
             {
                 "environment": subject.environment,
                 "kind": subject.noun,
                 "name": subject.name,
-                "action": order.operation if order.operation in INTERRUPTIONS else verb,
+                "action": order.action,
                 "state": "waiting" if reason is None else "dropped",
                 "reason": reason or "",
                 "age_ms": max(wall_ms() - order.given_at_ms, 0),

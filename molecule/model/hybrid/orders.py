@@ -29,6 +29,15 @@ class OrdersRequest(LinkMessage):
     """The environment, the kind and the name of everything that a hub has paused at the site."""
 
 
+class OrderReference(LinkMessage):
+    """One stored order, by the name of its record."""
+
+    name: str
+    given_at_ms: int
+
+
+DELETE_ORDER: Final = LinkMethod("orders.delete", OrderReference, LinkMessage)
+"""A voter's call to its own leader."""
 APPLY_ORDER: Final = LinkMethod("orders.apply", DelayedOperation, LinkMessage)
 REQUEST_ORDERS: Final = LinkMethod("orders.request", OrdersRequest, LinkMessage)
 """A site's first call on a new link. It returns when the hub has delivered all orders."""

@@ -3,7 +3,7 @@
 The handlers check each permission for every process that a request changes.
 """
 
-from typing import Annotated
+from typing import Annotated, Final
 
 from pydantic import Field
 
@@ -26,7 +26,11 @@ from molecule.model.schemas.access.promotions import (
     ChangeSetPage,
     ChangeSetShape,
     ChangeSetWithDiff,
+    PromotionTargetPage,
 )
+
+REQUEST_PROMOTION: Final = "promotion.request"
+"""Held in the source of a promotion, this lets a caller ask for one that they may not make."""
 
 
 class ApprovalArguments(ReasonArguments, total=False):
@@ -50,6 +54,22 @@ LIST_PROMOTIONS = ReadOperation(
         "List the promotion requests that wait for approval.",
         name="list_promotions",
         returns=ChangeSetPage,
+    ),
+)
+LIST_PROMOTION_TARGETS = ReadOperation(
+    "promotion_targets",
+    permission=REQUEST_PROMOTION,
+    scope=Scope.FILTERED,
+    whole_list=True,
+    redact=False,
+    runs=Local.DEPLOYMENT,
+    query=PAGE,
+    route=Route(
+        "GET /promotion-targets",
+        "List the environments to which you may request a promotion.",
+        name="list_promotion_targets",
+        tag="promotions",
+        returns=PromotionTargetPage,
     ),
 )
 GET_PROMOTION = ReadOperation(

@@ -1,8 +1,14 @@
 """Define the node settings for backups: destination, frequency and retention."""
 
-from typing import Literal
+from typing import Annotated, Final, Literal
 
 from pydantic import BaseModel, ConfigDict, Field
+
+RESERVED_FOLDER: Final = "molecule-cluster-backups"
+"""Holds the backups that were set up through the API. Workers refuse it by name, wherever it is."""
+
+BackupInterval = Annotated[int, Field(ge=1_000, le=31 * 86_400_000)]
+BackupsKept = Annotated[int, Field(ge=1, le=10_000)]
 
 
 class BackupSettings(BaseModel):
@@ -18,7 +24,7 @@ class BackupSettings(BaseModel):
             "gs://BUCKET/PREFIX or az://ACCOUNT/CONTAINER/PREFIX."
         ),
     )
-    every_ms: int = Field(3_600_000, ge=1_000, le=31 * 86_400_000)
+    every_ms: BackupInterval = 3_600_000
     """Interval between backups."""
     log_every_ms: int = Field(
         60_000,
@@ -29,10 +35,8 @@ class BackupSettings(BaseModel):
             "the backup destination. 0 disables archiving."
         ),
     )
-    keep: int = Field(
+    keep: BackupsKept = Field(
         48,
-        ge=1,
-        le=10_000,
         description=(
             "Number of most recent backups to keep. Older backups are deleted together "
             "with their archived Raft log entries."

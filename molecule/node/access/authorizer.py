@@ -25,7 +25,8 @@ from molecule.model.operations.executions import (
     RELEASE_EXECUTION,
     RESOLVE_EXECUTION,
 )
-from molecule.node.access import version_permissions
+from molecule.model.operations.promotions import REQUEST_PROMOTION
+from molecule.node.access import promotion_rules, version_permissions
 from molecule.node.access.api_call import ApiCall
 from molecule.node.access.resource_locator import ResourceLocator, labelled_resource
 from molecule.wire.v1 import door_pb2 as d
@@ -130,7 +131,8 @@ class Authorizer:
             case Scope.DEPLOYMENT:
                 policy.require(actor, permission, Resource(first, rest))
             case Scope.PROMOTION:
-                policy.require(actor, permission, Resource(environment, call.name))
+                if not self._may_request_promotion(actor, call):
+                    policy.require(actor, permission, Resource(environment, call.name))
             case Scope.PROCESS:
                 if not environment:
                     policy.require_somewhere(actor, permission)
@@ -150,6 +152,15 @@ class Authorizer:
                     await self._check_lookup(actor, permission, Scope.BULK_ACTION, name)
             case _:
                 await self._check_lookup(actor, permission, scope, call.name)
+
+    def _may_request_promotion(self, actor: Actor, call: ApiCall) -> bool:
+        source = Resource(str(call.arguments.get("from_environment") or ""), call.name)
+        target = str(call.arguments.get("environment") or "")
+        return (
+            self._locator is not None
+            and policy.allows(actor, REQUEST_PROMOTION, source)
+            and promotion_rules.accepts_requests(self._locator.state(), target, actor)
+        )
 
     async def _check_lookup(self, actor: Actor, permission: str, scope: Scope, name: str) -> None:
         policy.require_somewhere(actor, permission)

@@ -1,9 +1,12 @@
 """The promotion rule of an environment, and the versions that have met it."""
 
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass
 from typing import Final
 
+from molecule.access import policy
+from molecule.access.policy import Actor
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.model.operations.promotions import GET_PROMOTION
 from molecule.node.access.records.record_store import RecordKind
 
 CHECKS: Final = ("tests", "lint", "owner")
@@ -45,6 +48,22 @@ def rule_of(state: ClusterState, environment: str) -> PromotionRule | None:
     """Return the rule of an environment, or None if it has none."""
     record = state.access.get(RULES.name, environment)
     return None if record is None else RULES.decode(record)
+
+
+def conditions_of(state: ClusterState, environment: str) -> list[str]:
+    """Return the names of the conditions that an environment's rule sets."""
+    rule = rule_of(state, environment) or PromotionRule()
+    return [condition for condition, is_on in asdict(rule).items() if is_on]
+
+
+def accepts_requests(state: ClusterState, environment: str, actor: Actor) -> bool:
+    """Return whether an environment requires approval or is visible to the actor.
+
+    Any other environment may belong to another tenant, so even its name stays hidden.
+    """
+    return "approval" in conditions_of(state, environment) or policy.allows_somewhere(
+        actor, GET_PROMOTION.permission, environment
+    )
 
 
 def is_cleared(state: ClusterState, environment: str, process: str, version: str) -> bool:

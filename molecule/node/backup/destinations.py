@@ -23,7 +23,7 @@ from molecule.storage.schema import sync_directory, translate_error
 SUFFIX: Final = ".backup"
 _UNFINISHED: Final = ".unfinished"
 _ABANDONED_S: Final = 86_400
-_STORES: Final = ("s3://", "gs://", "az://")
+STORES: Final = ("s3://", "gs://", "az://")
 
 FileConsumer = Callable[[IO[bytes]], None]
 
@@ -199,7 +199,7 @@ def open_destination(settings: BackupSettings) -> Destination:
     """Return the configured destination. Raises `InvalidConfig` for an invalid store URL."""
     return (
         BucketDestination(settings)
-        if settings.to.startswith(_STORES)
+        if settings.to.startswith(STORES)
         else DirectoryDestination(Path(settings.to))
     )
 

@@ -16,7 +16,13 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.config import NodeConfig
 from molecule.model.errors import InvalidConfig
 from molecule.model.settings.backup_settings import BackupSettings
-from molecule.node.backup import destinations, ledger, settings_file, writer_and_key_selection
+from molecule.node.backup import (
+    destinations,
+    ledger,
+    settings_file,
+    stored_settings,
+    writer_and_key_selection,
+)
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.raft.model.configuration import Configuration
 from molecule.telemetry import logs
@@ -65,8 +71,8 @@ class LedgerWriter:
 
     async def run(self) -> None:
         """Write the ledger whenever it is due, until cancelled."""
-        while (settings := self._config.backup) is not None:
-            await asyncio.sleep(_CHECK_INTERVAL_S)
+        while True:
+            settings = await stored_settings.wait_for(self._config, self._state, _CHECK_INTERVAL_S)
             try:
                 async with asyncio.timeout(_WRITE_TIMEOUT_S):
                     await self.write_if_due(settings)
@@ -113,8 +119,9 @@ class LedgerWriter:
         files = {ledger.SUFFIX: await asyncio.to_thread(ledger.encode, origin, records, key)}
         if self._config.share_keys:
             try:
+                config = self._config.model_copy(update={"backup": settings})
                 files[settings_file.SUFFIX] = await asyncio.to_thread(
-                    settings_file.encode, origin, self._config, addresses, key
+                    settings_file.encode, origin, config, addresses, key
                 )
             except InvalidConfig as error:
                 # During a CA rotation, only the voter that has the new key writes this file.

@@ -12,7 +12,7 @@ import structlog
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.config import NodeConfig
 from molecule.model.settings.backup_settings import BackupSettings
-from molecule.node.backup import destinations, ownership, writer_and_key_selection
+from molecule.node.backup import destinations, ownership, stored_settings, writer_and_key_selection
 from molecule.node.backup.runner import BackupRunner, find_backups
 from molecule.support import restore_receipt
 from molecule.telemetry import logs
@@ -49,8 +49,8 @@ class LocationMonitor:
         data = Path(self._config.data)
         receipt = await asyncio.to_thread(restore_receipt.read, data)
         last_backup, scan_at_s, presence_at_s = "", 0.0, 0.0
-        while (settings := self._config.backup) is not None:
-            await asyncio.sleep(_CHECK_INTERVAL_S)
+        while True:
+            settings = await stored_settings.wait_for(self._config, self._state, _CHECK_INTERVAL_S)
             # A replica that is behind does not know the cluster's latest members and generation.
             if self._age_s() is None or not self._backups.identity().directory_ids:
                 continue

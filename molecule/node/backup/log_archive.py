@@ -23,7 +23,12 @@ from molecule.config import NodeConfig
 from molecule.model.errors import NotFound, Unavailable
 from molecule.model.naming.ids import Digest
 from molecule.model.settings.backup_settings import BackupSettings
-from molecule.node.backup import destinations, log_segment, writer_and_key_selection
+from molecule.node.backup import (
+    destinations,
+    log_segment,
+    stored_settings,
+    writer_and_key_selection,
+)
 from molecule.node.backup.log_segment import LogManifest, SegmentName
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.replication.forwarder import Forwarder
@@ -83,7 +88,7 @@ class LogArchive:
         metrics: BackupMetrics,
     ) -> None:
         """Create the archive. `document` reads a document locally or from another voter."""
-        self._config, self._settings = config, config.backup
+        self._config = config
         self._replica, self._group = replica, group
         self._read_document, self._forwarder = document, forwarder
         self._metrics = metrics
@@ -91,6 +96,10 @@ class LogArchive:
         self._waiting_after = 0
         self._urgent_through = 0
         self._waiting_since_s = time.monotonic()
+
+    @property
+    def _settings(self) -> BackupSettings | None:
+        return stored_settings.in_effect(self._config, self._replica.state)
 
     @property
     def is_enabled(self) -> bool:
@@ -108,21 +117,22 @@ class LogArchive:
         # Do this before the first snapshot truncates the entries that were retained before the
         # restart.
         self._refresh()
-        while self._settings.log_every_ms:
+        while self.is_enabled:
             await asyncio.sleep(_CHECK_INTERVAL_S)
             self._refresh()
             # A partitioned node cannot record a segment, so it would write the same one repeatedly.
-            if not self._is_due() or not self._group.has_live_leader():
+            settings = self._settings
+            if settings is None or not self._is_due() or not self._group.has_live_leader():
                 continue
             try:
-                await self._write_segment(self._settings)
+                await self._write_segment(settings)
             # boundary: a failed copy must not stop a voter
             except Exception as error:  # noqa: BLE001
                 self._metrics.log_failed.inc()
                 _log.error(
                     "log_not_archived",
                     reason=str(error),
-                    to=self._settings.to,
+                    to=settings.to,
                     exc_info=logs.if_unexpected(error),
                 )
                 await asyncio.sleep(_RETRY_DELAY_S)

@@ -38,6 +38,7 @@ from molecule.node.backup import (
     file_format,
     log_segment,
     ownership,
+    stored_settings,
     writer_and_key_selection,
 )
 from molecule.node.backup.destinations import SUFFIX, Destination
@@ -93,7 +94,7 @@ class BackupRunner:
         ledger: LedgerWriter,
     ) -> None:
         """Create the runner. `document` reads a document locally or from another voter."""
-        self._config, self._settings = config, config.backup
+        self._config = config
         self._state, self._store = state, store
         self._documents, self._read_document = documents, document
         self._forwarder, self._metrics = forwarder, metrics
@@ -104,6 +105,11 @@ class BackupRunner:
         self.is_running = False
         self._due_since_s = time.monotonic()
         self._pending_request: asyncio.Future[MoleculeError | None] | None = None
+
+    @property
+    def settings(self) -> BackupSettings | None:
+        """The settings in effect, or None if backups are not set up."""
+        return stored_settings.in_effect(self._config, self._state())
 
     def members_changed(self, configuration: Configuration) -> None:
         """Record the current and removed cluster members, to list them in backup manifests.
@@ -132,7 +138,7 @@ class BackupRunner:
             self._metrics.set_last_backup(
                 success_ms=last.made_at_ms, verified_ms=last.verified_at_ms
             )
-            settings = self._settings
+            settings = self.settings
             # A request made during a backup gets a new one, so that it includes everything up to
             # the request.
             request, self._pending_request = self._pending_request, None
@@ -225,10 +231,8 @@ class BackupRunner:
         Raises the backup's error if it fails in that time. Otherwise it continues in the
         background.
         """
-        if self._settings is None:
-            raise Conflict(
-                f"{self._config.id} has no `backup` setting: configure a backup destination"
-            )
+        if self.settings is None:
+            raise stored_settings.missing(self._config)
         if self._pending_request is not None:
             raise Conflict(
                 f"a backup was already requested on {self._config.id}: wait for it to finish"

@@ -11,6 +11,7 @@ from molecule.config import NodeConfig
 from molecule.model.operations.administration.nodes import GET_CHECKUP, LIST_CERTIFICATES
 from molecule.model.runtime.storage_cipher import PLAINTEXT, StorageCipher
 from molecule.model.settings import optional_extras
+from molecule.model.settings.backup_settings import BackupSettings
 from molecule.node.monitoring import safeguards
 from molecule.node.operation_handlers import View, handles_read
 from molecule.storage.history import usage_by_process
@@ -37,7 +38,9 @@ class NodeDiagnostics:
         state_file: Path,
         links: Callable[[], Mapping[str, bool]],
         cipher: StorageCipher = PLAINTEXT,
+        stored_backup: Callable[[], BackupSettings | None] = lambda: None,
     ) -> None:
+        self._stored_backup = stored_backup
         self._cipher = cipher
         self._config = config
         self._state_file = state_file
@@ -51,15 +54,16 @@ class NodeDiagnostics:
             latest=_SAMPLE_SIZE,
             cipher=self._cipher,
         )
+        backup = self._config.backup or self._stored_backup()
         return {
             "node": self._config.id,
             "links": dict(self._links()),
             "descriptors_max": resource.getrlimit(resource.RLIMIT_NOFILE)[0],
             "extras_missing": optional_extras.missing_extras(_has_module),
-            "has_backup_settings": self._config.backup is not None,
-            "log_every_ms": self._config.backup.log_every_ms if self._config.backup else 0,
+            "has_backup_settings": backup is not None,
+            "log_every_ms": backup.log_every_ms if backup else 0,
             **_growth(usage),
-            "safeguards": safeguards.view(self._config),
+            "safeguards": safeguards.view(self._config.model_copy(update={"backup": backup})),
             "settings": self._config.model_dump(
                 mode="json", include=_REPORTED_SETTINGS, exclude_defaults=True
             ),

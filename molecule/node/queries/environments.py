@@ -47,7 +47,6 @@ def require_environment(state: ClusterState, name: str) -> None:
 def _view(state: ClusterState, name: str) -> View:
     environment = state.environments[name]
     quota = asdict(quotas.quota_of(state, name) or Quota())
-    rule = promotion_rules.rule_of(state, name) or promotion_rules.PromotionRule()
     return {
         "environment": name,
         "processes": len(state.deployed_in(name)),
@@ -56,5 +55,5 @@ def _view(state: ClusterState, name: str) -> View:
         "rate_per_ms": quota.pop("rate_per_ms"),
         "usage": quotas.used(state, name, time_ms=max(wall_ms(), state.time_ms)),
         "quota": quota,
-        "promotion_rule": [condition for condition, is_on in asdict(rule).items() if is_on],
+        "promotion_rule": promotion_rules.conditions_of(state, name),
     }

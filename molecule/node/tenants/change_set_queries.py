@@ -11,6 +11,7 @@ from molecule.model.encoding import unified_diff
 from molecule.model.operations import promotions
 from molecule.model.operations.deployments import EXPORT_FILES
 from molecule.model.operations.environments import GET_OUTBOUND
+from molecule.node.access import promotion_rules
 from molecule.node.access.records import promotion_records
 from molecule.node.access.records.promotion_records import OPEN, ChangeSet
 from molecule.node.access.request_guard import current_caller
@@ -36,6 +37,16 @@ class ChangeSetQueries:
         ]
         return self._page(requests, promotions.LIST_PROMOTIONS.permission)
 
+    @handles_read(promotions.LIST_PROMOTION_TARGETS)
+    async def _targets(self, _name: str, _query: Mapping[str, str]) -> View:
+        state = self._state()
+        items = [
+            {"environment": name, "promotion_rule": promotion_rules.conditions_of(state, name)}
+            for name in sorted(state.environments)
+            if promotion_rules.accepts_requests(state, name, current_caller())
+        ]
+        return {"items": items, "next": None}
+
     @handles_read(promotions.LIST_DEPLOYMENTS)
     async def _history(self, _name: str, query: Mapping[str, str]) -> View:
         process = query.get("process", "")
@@ -53,7 +64,14 @@ class ChangeSetQueries:
         visible = _visible_processes(change, permission)
         if not visible:
             policy.require(current_caller(), permission, Resource(change.content.environment))
-        parts = [await promotion_diffs.of_process(state, self._sources, item) for item in visible]
+        # A diff shows the target's files, which a reader of only the source may not see.
+        target = change.content.environment
+        parts = [
+            await promotion_diffs.of_process(state, self._sources, item)
+            if policy.allows(current_caller(), permission, Resource(target, item.process))
+            else f"[the diff needs the permission {permission} in {target}]\n"
+            for item in visible
+        ]
         diff = await self._grants_diff(change) + await self._settings_diff(change) + "".join(parts)
         return {**summary(state, change, visible), "diff": diff}
 
@@ -89,11 +107,13 @@ class ChangeSetQueries:
 
 
 def _visible_processes(change: ChangeSet, permission: str) -> list[promotion_records.ProcessChange]:
-    caller, environment = current_caller(), change.content.environment
+    caller, environments = current_caller(), {change.content.environment, change.requested_from}
     return [
         item
         for item in change.content.processes
-        if policy.allows(caller, permission, Resource(environment, item.process))
+        if any(
+            policy.allows(caller, permission, Resource(each, item.process)) for each in environments
+        )
     ]
 
 
@@ -118,6 +138,7 @@ def summary(
         "decision_reason": change.decision_reason,
         "changes_settings": change.content.changes_settings,
         "needs_administrator": bool(change.grants),
+        "requested_from": change.requested_from,
         "processes": [
             {
                 **asdict(item),

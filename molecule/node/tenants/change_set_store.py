@@ -6,6 +6,7 @@ import zlib
 from collections import Counter
 from collections.abc import Callable
 from dataclasses import replace
+from operator import attrgetter
 from typing import Final
 
 from molecule.access.policy import Actor
@@ -82,9 +83,9 @@ class ChangeSetStore:
         """Store a pending request, or return the author's open request for the same content."""
         environment = change.content.environment
         waiting = [other for other in self.all(environment) if other.status in OPEN]
-        identity = (change.content, change.person, change.checks, change.grants)
+        identity = attrgetter("content", "person", "checks", "grants", "requested_from")
         for other in waiting:
-            if (other.content, other.person, other.checks, other.grants) == identity:
+            if identity(other) == identity(change):
                 return other
         if len(waiting) >= _OPEN_MAX:
             raise Conflict(

@@ -59,6 +59,8 @@ class Proposal:
     """Whether the request only sets switches by name, none of which changes a result."""
     stated: bytes = b""
     """The settings with only the addresses that the request itself brings."""
+    requested_from: str = ""
+    """The source of a promotion that the actor may only request. It is never committed here."""
     granted: list[NewGrant] = field(default_factory=list)
     """Filled by `PromotionGate.deploy`, for the response."""
 
@@ -103,13 +105,20 @@ class PromotionGate:
         if not content.processes and not content.changes_settings:
             # Committing could revert a change that was approved in the meantime.
             unchanged = GroupResult(state.index, tuple(Applied() for _ in proposal.commands))
-            return await commit() if rule is None else unchanged
+            return await commit() if rule is None and not proposal.requested_from else unchanged
         await self._require_accepted_warnings(proposal, content)
         change = await self._describe(proposal, content)
         needs_approval = False
         if rule is not None and not self._is_cleared_rollback(change):
             change = replace(change, checks=await self._check(proposal, content, rule))
             needs_approval = rule.approval
+        if proposal.requested_from:
+            # The approver replays and grants, because the author has no rights here.
+            additions = await self._additions(proposal, content)
+            change = replace(
+                change, grants=additions.grants if additions.needs_administrator else ()
+            )
+            await self._request_approval(proposal, change, within_s=within_s)
         if proposal.actor.kind is ActorKind.HUB:
             change, is_held = await self._replay_rollout(proposal, change)
             needs_approval = needs_approval or is_held
@@ -255,6 +264,7 @@ class PromotionGate:
             reason=proposal.reason[: self._limits.reason_length_max],
             requested_at_ms=self._store.now_ms(),
             settings_diff=diff.decode(errors="ignore"),
+            requested_from=proposal.requested_from,
         )
 
     def _is_cleared_rollback(self, change: ChangeSet) -> bool:
@@ -284,6 +294,7 @@ class PromotionGate:
         if request.grants:
             is_from_hub = proposal.actor.kind is ActorKind.HUB
             approver = "an administrator at the site" if is_from_hub else "an administrator"
+        if request.grants and not request.requested_from:
             cause = f"; it would newly reach {grant_store.describe(request.grants)}"
         raise ApprovalRequired(
             f"nothing is deployed yet: promotion {request.id} is pending until {approver} runs "

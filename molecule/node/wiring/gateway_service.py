@@ -32,6 +32,7 @@ from molecule.node.access.rights_directory import RightsDirectory
 from molecule.node.access.work_credentials import WorkCredentials
 from molecule.node.actions.administration.alerts import AlertActions
 from molecule.node.actions.administration.backup_restore import BackupRestoreActions
+from molecule.node.actions.administration.backup_setup import BackupSetup
 from molecule.node.actions.administration.drain import DrainActions
 from molecule.node.actions.administration.key_reconciliation import KeyReconciliation
 from molecule.node.actions.administration.membership import Change, MembershipActions
@@ -238,6 +239,9 @@ def build_gateway_service(deps: GatewayDependencies) -> GatewayService:
         *hybrid.handlers,
         site_table,
         *tenants.handlers,
+        BackupSetup(
+            config=deps.config, state=deps.state, records=deps.records, backups=deps.backups
+        ),
         BindingHandlers(_build_bindings(deps)),
         *build_design_handlers(
             trusts_hub=deps.config.security.trust_hub,
@@ -583,7 +587,7 @@ def _build_credential_actions(deps: GatewayDependencies) -> CredentialActions:
     packages = StoredPackages(state=deps.state, store=deps.store, payloads=deps.payloads)
     return CredentialActions(
         bindings=_build_bindings(deps),
-        backups=deps.backups if config.backup is not None else None,
+        backups=deps.backups,
         work_credentials=WorkCredentials(
             state=deps.state, read=packages.read, limits=config.limits
         ),

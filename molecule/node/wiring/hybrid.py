@@ -44,6 +44,7 @@ from molecule.hybrid.monitoring.report_store import SITE_REPORTS, ReportStore
 from molecule.hybrid.monitoring.reporter import Reporter
 from molecule.hybrid.orders import receiver as order_receiver
 from molecule.hybrid.orders.delivery import OrderDelivery
+from molecule.hybrid.orders.withdrawal import OrderWithdrawal
 from molecule.hybrid.policy.actions import PolicyActions
 from molecule.hybrid.recovery.actions import RecoveryActions
 from molecule.hybrid.relay.hub_relay import HubRelay
@@ -209,7 +210,9 @@ def _build_orders(context: HybridContext) -> Feature:
     """Construct a hub's delivery of the pauses and resumes that its sites have missed."""
     delivery = OrderDelivery(context)
     context.calls.from_sites.serve(orders.REQUEST_ORDERS, delivery.serve)
-    return Feature(on_hub_leader=[delivery.run])
+    withdrawal = OrderWithdrawal(context, delivery)
+    context.calls.from_voters.serve(orders.DELETE_ORDER, withdrawal.delete)
+    return Feature(handlers=[withdrawal], on_hub_leader=[delivery.run])
 
 
 def _build_administration(context: HybridContext) -> Feature:

@@ -134,7 +134,7 @@ def build_identity(
             users,
             SessionApi(records, sessions),
             PasswordSignIn(check, factors, sessions, directory, security),
-            SecondFactorApi(records, sessions, directory),
+            SecondFactorApi(records, sessions, directory, factors, security),
             single_sign_on,
         ),
     )

@@ -81,3 +81,19 @@ async def test_an_interrupted_delivery_keeps_the_order(hub):
         await deliver(hub, [order("pause", "a")], LinkDown("lost"))
     assert list(hub.records.all(ORDERS)) == ["east/prod/process/a"]
     assert shown(hub) == [("pause", "a", "waiting")]
+
+
+async def test_the_end_of_each_order_is_audited(hub):
+    recorded, propose = [], hub.forwarder.propose_with_retry
+
+    async def record(commands, **options):
+        recorded.extend(event for one in commands for event in one.append_audit.events)
+        return await propose(commands, **options)
+
+    hub.forwarder.propose_with_retry = record
+    await deliver(hub, [order("pause", "a")])
+    await deliver(hub, [order("resume", "b")], Forbidden("no"))
+    assert [(one.target, one.details["order"], one.outcome, one.reason) for one in recorded] == [
+        ("a", "pause process", "succeeded", ""),
+        ("b", "resume process", "failed", "no"),
+    ]

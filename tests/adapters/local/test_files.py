@@ -14,7 +14,7 @@ import yaml
 
 from molecule.cli.client.failures import Failure
 from molecule.cli.install import node_enrollment
-from molecule.cli.local import cluster_folder, local_cluster, node_log, node_processes
+from molecule.cli.local import cluster_folder, local_cluster, node_log, node_processes, serve
 from molecule.cli.local.cluster_folder import Layout, LocalNode
 from molecule.cli.local.local_cluster import LocalCluster, LocalClusterError
 from molecule.cli.local.node_processes import ProcessIdentity
@@ -273,3 +273,11 @@ def test_a_log_without_errors_is_told_by_its_end(tmp_path: Path) -> None:
     assert (
         node_log.excerpt(log) == f'Last lines of {log}:\n{{"level": "info", "msg": "node_started"}}'
     )
+
+
+def test_an_existing_voter_becomes_a_hub_once_and_keeps_its_comments(tmp_path: Path) -> None:
+    (node,) = cluster_folder.create(tmp_path, Layout(nodes=1)).nodes
+    node.config.write_text(f"# mine\n{node.config.read_text()}")
+    assert [cluster_folder.make_hub(node) for _ in range(2)] == [True, False]
+    assert node.config.read_text().startswith("# mine")
+    assert serve.load_config(node.config, {}).hub is not None

@@ -340,3 +340,47 @@ async def test_a_restored_hub_delivers_a_waiting_pause_and_drops_a_resume(tmp_pa
         assert [await is_paused(hybrid, name) for name in ("running", "resting")] == [True, True]
         assert await orders(hybrid, "running") == []
         assert await orders(hybrid, "resting") == [("resume", "dropped")]
+
+
+async def audit_trail(hybrid, name):
+    records = reversed((await hybrid.hub.read("audit", target=name))["items"])
+    return [
+        (one["action"], one["details"].get("site"), one["outcome"])
+        for one in records
+        if one["outcome"] != "started" and one["operation"] != "apply"
+        if one["action"].startswith(("process.", "site.withdraw", "site.deliver"))
+    ]
+
+
+@pytest.mark.parametrize(
+    ("name", "sites", "option"),
+    [
+        ("undo-all", ["west"], ""),
+        ("undo-part", ["east", "west"], ""),
+        ("undo-one", ["west"], "--site west"),
+    ],
+)
+async def test_a_withdrawn_pause_never_reaches_the_site(hybrid, bank, cli, *, name, sites, option):
+    await deploy(hybrid, bank, name, sites)
+    pause = f"process pause {name} --environment {name} {option}".strip()
+    withdraw = f"site withdraw west process {name} --environment {name}"
+    await cut(hybrid)
+    await cli(pause, fails=True)
+    assert "withdrew the pause" in await cli(withdraw)
+    assert await orders(hybrid, name) == []
+    await hybrid.reconnect("west")
+    assert (await run(hybrid.sites["west"], name, name)).is_success
+    assert not await is_paused(hybrid, name)
+
+    await cut(hybrid)
+    await cli(pause, fails=True)
+    await hybrid.reconnect("west")
+    assert await is_paused(hybrid, name)
+    assert "no such order waits" in await cli(withdraw, fails=True)
+    assert [one for one in await audit_trail(hybrid, name) if one[1] != "east"] == [
+        ("process.pause", "west", "pending"),
+        ("site.withdraw_order", "west", "succeeded"),
+        ("process.pause", "west", "pending"),
+        ("site.deliver_order", "west", "succeeded"),
+        ("site.withdraw_order", "west", "failed"),
+    ]

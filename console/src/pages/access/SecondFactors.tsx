@@ -1,11 +1,15 @@
 import { ShieldCheck } from "lucide-react";
+import { useState } from "react";
 import { request } from "@/api/client";
 import { useAll } from "@/api/paging";
-import { PasswordForm } from "@/app/PasswordForm";
-import { ActionButton, Dialog, EmptyState, Time } from "@/ui";
+import { CodeField, PasswordForm } from "@/app/PasswordForm";
+import { useCaller } from "@/app/session";
+import { ActionButton, ActionDialog, Dialog, EmptyState, Time } from "@/ui";
+import { DialogButton } from "@/ui/DialogButton";
 import { ListCard } from "./ListCard";
 
 export function SecondFactors() {
+  const { subject } = useCaller();
   return (
     <ListCard
       label="Second factors"
@@ -20,22 +24,25 @@ export function SecondFactors() {
         {
           header: "Actions",
           kind: "actions",
-          cell: ({ user }) => (
-            <ActionButton
-              small
-              isDestructive
-              need={{ permission: "user.update" }}
-              label="Reset"
-              title={`Reset the second factor of ${user}?`}
-              done={`Reset the second factor of ${user}.`}
-              run={(reason) => request("delete", "/totp/{user}", { path: { user }, reason })}
-            >
-              <p>
-                This ends the user's sessions. Anyone who knows the password can then sign in, so
-                confirm who is asking for the reset.
-              </p>
-            </ActionButton>
-          ),
+          cell: ({ user }) =>
+            subject === `user:${user}` ? (
+              <TurnOffButton />
+            ) : (
+              <ActionButton
+                small
+                isDestructive
+                need={{ permission: "user.update" }}
+                label="Reset"
+                title={`Reset the second factor of ${user}?`}
+                done={`Reset the second factor of ${user}.`}
+                run={(reason) => request("delete", "/totp/{user}", { path: { user }, reason })}
+              >
+                <p>
+                  This ends the user's sessions. Anyone who knows the password can then sign in, so
+                  confirm who is asking for the reset.
+                </p>
+              </ActionButton>
+            ),
         },
       ]}
       empty={
@@ -44,6 +51,32 @@ export function SecondFactors() {
         </EmptyState>
       }
     />
+  );
+}
+
+function TurnOffButton() {
+  return (
+    <DialogButton small dialog={(onClose) => <TurnOffDialog onClose={onClose} />}>
+      Turn off
+    </DialogButton>
+  );
+}
+
+function TurnOffDialog({ onClose }: { onClose: () => void }) {
+  const [code, setCode] = useState("");
+  return (
+    <ActionDialog
+      isDestructive
+      clearsErrorOnEdit
+      label="Turn off"
+      title="Turn off your second factor?"
+      run={(reason) => request("post", "/totp/turn-off", { body: { code }, reason })}
+      done="Your second factor is off."
+      onClose={onClose}
+    >
+      <p>Anyone who knows your password can then sign in as you.</p>
+      <CodeField value={code} onChange={setCode} />
+    </ActionDialog>
   );
 }
 

@@ -6,17 +6,19 @@ type AuditRecord = Schema<"AuditRecord">;
 
 export const OUTCOMES: Record<string, { label: string; tone: Tone }> = {
   succeeded: { label: "Succeeded", tone: "success" },
-  pending: { label: "Approval requested", tone: "accent" },
+  pending: { label: "Waiting", tone: "accent" },
   failed: { label: "Failed", tone: "danger" },
   denied: { label: "Denied", tone: "danger" },
   unknown: { label: "Unknown", tone: "warning" },
   started: { label: "Started", tone: "neutral" },
 };
 
-export function Outcome({ outcome, count }: AuditRecord) {
+export function Outcome({ outcome, count, details }: AuditRecord) {
+  const cause = details.promotion ? "approval" : details.site;
   return (
     <Badge tone={OUTCOMES[outcome]?.tone}>
       {OUTCOMES[outcome]?.label ?? outcome}
+      {outcome === "pending" && cause && ` for ${cause}`}
       {count > 1 && ` ×${count}`}
     </Badge>
   );

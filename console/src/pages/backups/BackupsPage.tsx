@@ -3,6 +3,7 @@ import { describeMissing } from "@/api/permissions";
 import { useCan } from "@/app/session";
 import { EmptyState, Page } from "@/ui";
 import { HeldWork } from "./HeldWork";
+import { BackupSettings, CONFIGURE } from "./BackupSettings";
 import { BackupButton, LastBackup } from "./LastBackup";
 import { Retention } from "./Retention";
 
@@ -24,6 +25,7 @@ export default function BackupsPage() {
           {describeMissing(READ)}
         </EmptyState>
       )}
+      {can(CONFIGURE) && <BackupSettings />}
       {can({ permission: "retention.read" }) && <Retention />}
     </Page>
   );

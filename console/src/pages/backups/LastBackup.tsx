@@ -16,8 +16,7 @@ export function BackupButton({ site }: { site?: string }) {
       done={({ under_way }) => (under_way ? "The backup has started." : "The backup is complete.")}
     >
       <p>
-        The cluster keeps working meanwhile. The file is encrypted, and goes to the location in the
-        nodes' <code>backup</code> setting.
+        The cluster keeps working meanwhile. The file is encrypted, and goes to the backup location.
       </p>
     </ActionButton>
   );
@@ -58,8 +57,7 @@ export function LastBackup({ site }: { site?: string }) {
             </>
           ) : (
             <EmptyState icon={DatabaseBackup} title="There is no backup yet">
-              Set <code>backup.to</code> to a folder or a bucket in every voter's configuration, and{" "}
-              <code>backup.every_ms</code> for a schedule.
+              An administrator can set up backups on {site ? "the site's own" : "this"} page.
             </EmptyState>
           )
         }

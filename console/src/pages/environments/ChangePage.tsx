@@ -18,6 +18,7 @@ export default function ChangePage() {
   const { id } = useParams<{ id: string }>();
   const query = useRead("/promotions/{promotion}", { path: { promotion: id } });
   const change = query.data;
+  const can = useCan();
   const tab = change?.status === "deployed" ? "history" : "requests";
   return (
     <Page
@@ -48,13 +49,27 @@ export default function ChangePage() {
             )}
             <Summary change={change} />
             <Card title="Changes">
-              <Review
-                diff={diff}
-                replaced={change.processes
-                  .filter((each) => each.previous_number)
-                  .map(({ process, previous_version }) => ({ process, version: previous_version }))}
-                empty="No file changes."
-              />
+              {!can({
+                permission: "promotion.read",
+                environment: change.environment,
+                anywhere: true,
+              }) ? (
+                <p className="muted">
+                  Your roles do not show what runs in {change.environment}. The approver sees the
+                  changes.
+                </p>
+              ) : (
+                <Review
+                  diff={diff}
+                  replaced={change.processes
+                    .filter((each) => each.previous_number)
+                    .map(({ process, previous_version }) => ({
+                      process,
+                      version: previous_version,
+                    }))}
+                  empty="No file changes."
+                />
+              )}
             </Card>
           </>
         )}
@@ -65,12 +80,18 @@ export default function ChangePage() {
 
 function Summary({ change }: { change: Change }) {
   const { environment, checks, decided_by } = change;
+  const mayOpen = useCan()({ permission: "environment.read", environment });
   return (
     <div className="columns">
       <Card title="Request">
         <Facts
           items={{
-            Environment: <Link href={`/environments/${environment}`}>{environment}</Link>,
+            Environment: mayOpen ? (
+              <Link href={`/environments/${environment}`}>{environment}</Link>
+            ) : (
+              environment
+            ),
+            ...(change.requested_from && { From: change.requested_from }),
             Author: <Subject name={change.author} />,
             Requested: <Time ms={change.requested_at_ms} />,
             Reason: change.reason,
@@ -130,7 +151,11 @@ function Decisions({ change }: { change: Change }) {
   const isOwn = useCaller().subject === author;
   const process = processes.length === 1 ? processes[0]?.process : undefined;
   const decision = (verb: "reject" | "withdraw") => ({
-    need: { permission: `promotion.${verb}`, environment, process },
+    need: {
+      permission: `promotion.${verb}`,
+      environment: (verb === "withdraw" && change.requested_from) || environment,
+      process,
+    },
     run: (reason: string) =>
       request("post", `/promotions/{promotion}/${verb}`, {
         path: { promotion: change.id },
@@ -138,7 +163,12 @@ function Decisions({ change }: { change: Change }) {
       }),
   });
   const needsAnother =
-    isOwn && !(change.needs_administrator && can({ permission: "environment.outbound" }));
+    isOwn &&
+    !(
+      !change.requested_from &&
+      change.needs_administrator &&
+      can({ permission: "environment.outbound" })
+    );
   const obstacle = needsAnother
     ? "Another user must approve your request."
     : status === "outdated"

@@ -93,9 +93,7 @@ export function DeployDialog<Result extends Deployed>(props: Props<Result>) {
           )}
         </Field>
       )}
-      {needsApproval && (
-        <Notice>This environment requires approval. Another user reviews the change first.</Notice>
-      )}
+      {needsApproval && <Notice>This change needs approval. Another user reviews it first.</Notice>}
       {replay.consent}
     </ActionDialog>
   );

@@ -3,6 +3,7 @@ import { useState } from "react";
 import { Link } from "wouter";
 import type { Schema } from "@/api/client";
 import { useAll } from "@/api/paging";
+import { useCan } from "@/app/session";
 import { Badge, Button, Card, Checkbox, DataTable, EmptyState, IconButton } from "@/ui";
 import { Loaded, TextField, Time, useUrlState } from "@/ui";
 import type { Column, Tone } from "@/ui";
@@ -11,7 +12,10 @@ import { versionName } from "@/ui/Version";
 import { CompareDialog } from "./CompareDialog";
 import styles from "./environments.module.css";
 import { PromoteDialog } from "./promotion/PromoteDialog";
+import { promotionChoices } from "./promotion/targets";
+import type { Choice } from "./promotion/targets";
 import { RollbackDialog } from "./RollbackDialog";
+import { byStage } from "./stages";
 import type { Deployment, Environment } from "./stages";
 
 const TONES: Tone[] = ["accent", "warning", "success", "info", "danger"];
@@ -47,10 +51,11 @@ function differs({ versions, cells }: Row): boolean {
   return versions.length > 1 || cells.includes(undefined) || new Set(cells.map(isOff)).size > 1;
 }
 
-function comparison({ versions, cells }: Row): string {
+/** Compare the visible environments. Only a user who sees them all can be told “In sync”. */
+export function comparison({ versions, cells }: Omit<Row, "process">, seesAll: boolean): string {
   if (versions.length > 1) return `${versions.length} versions`;
-  if (cells.includes(undefined)) return "";
-  return cells.some(isOff) ? "Same version" : "In sync";
+  if (cells.length < 2 || cells.includes(undefined)) return "";
+  return cells.some(isOff) || !seesAll ? "Same version" : "In sync";
 }
 
 export function VersionMatrix({ environments, requests }: Props) {
@@ -58,16 +63,36 @@ export function VersionMatrix({ environments, requests }: Props) {
   const [search, setSearch] = useUrlState("q");
   const [only, setOnly] = useUrlState("only");
   const [opened, setOpened] = useState<Opened>();
+  const can = useCan();
+  const mayAsk = can({ permission: "promotion.request", anywhere: true });
+  const accepting = useAll("/promotion-targets", {}, { enabled: mayAsk }).data ?? [];
+  const choicesOf = (source: Deployment, { cells }: Row) =>
+    promotionChoices(source, {
+      visible: environments,
+      accepting,
+      active: cells.filter((cell) => cell !== undefined),
+      can,
+    });
+  const seesAll = can({ permission: "environment.list" });
+  const isHidden = (name: string) => !environments.some((each) => each.environment === name);
+  const hidden = byStage(accepting).filter(({ environment }) => isHidden(environment));
   const columns: Column<Row>[] = [
     { header: "Process", cell: (row) => <strong className={styles.cell}>{row.process}</strong> },
     ...environments.map(({ environment }, column) => ({
       header: environment,
       cell: (row: Row) => (
         <Cell
-          {...{ row, column, environments, requests }}
+          {...{ row, column, environments, requests, choicesOf }}
           open={(kind) => setOpened({ row, kind, column })}
         />
       ),
+    })),
+    ...hidden.map(({ environment }) => ({
+      header: environment,
+      cell: ({ process }: Row) =>
+        requestLink(requests, environment, process) ?? (
+          <span className="muted">Not visible to you</span>
+        ),
     })),
     {
       header: "Comparison",
@@ -75,7 +100,7 @@ export function VersionMatrix({ environments, requests }: Props) {
       cell: (row) => (
         <div className={styles.comparison}>
           <small data-tone={row.versions.length > 1 ? "warning" : undefined}>
-            {comparison(row)}
+            {comparison(row, seesAll)}
           </small>
           <IconButton
             small
@@ -128,11 +153,22 @@ export function VersionMatrix({ environments, requests }: Props) {
           )}
         </Loaded>
       </Card>
+      {mayAsk && !seesAll && environments.length + hidden.length < 2 && (
+        <p className="muted">
+          No other environment accepts your promotion requests. Ask an administrator to require
+          approval in the target, or to let you view it.
+        </p>
+      )}
       {opened?.kind === "compare" && (
         <CompareDialog process={opened.row.process} active={active} onClose={close} />
       )}
       {opened?.kind === "promote" && chosen && (
-        <PromoteDialog source={chosen} {...{ active, environments }} onClose={close} />
+        <PromoteDialog
+          source={chosen}
+          active={active}
+          choices={choicesOf(chosen, opened.row)}
+          onClose={close}
+        />
       )}
       {opened?.kind === "rollback" && chosen && (
         <RollbackDialog deployment={chosen} environments={environments} onClose={close} />
@@ -141,30 +177,53 @@ export function VersionMatrix({ environments, requests }: Props) {
   );
 }
 
-function Cell(props: Props & { row: Row; column: number; open: (kind: Opened["kind"]) => void }) {
-  const { row, column, environments, requests, open } = props;
-  const { process, cells, versions } = row;
-  const deployment = cells[column];
-  const environment = environments[column]?.environment;
+function requestLink(
+  requests: Props["requests"],
+  environment: string | undefined,
+  process: string,
+) {
   const pending = requests.find(
     (each) =>
       each.environment === environment &&
       each.status === "pending" &&
       each.processes.some((change) => change.process === process),
   );
-  const request = pending && (
-    <Link href={`/environments/changes/${pending.id}`}>
-      <Badge tone="warning">Awaits approval</Badge>
-    </Link>
+  return (
+    pending && (
+      <Link href={`/environments/changes/${pending.id}`}>
+        <Badge tone="warning">Awaits approval</Badge>
+      </Link>
+    )
   );
+}
+
+interface CellProps extends Props {
+  row: Row;
+  column: number;
+  choicesOf: (source: Deployment, row: Row) => Choice[];
+  open: (kind: Opened["kind"]) => void;
+}
+
+function Cell({ row, column, environments, requests, choicesOf, open }: CellProps) {
+  const { process, cells, versions } = row;
+  const deployment = cells[column];
+  const environment = environments[column]?.environment;
+  const request = requestLink(requests, environment, process);
   if (!deployment) return request ?? <span className="muted">Not deployed</span>;
   const { version } = deployment;
-  const next = environments.find((_, index) => index > column && cells[index]?.version !== version);
-  const promoteLabel = `Promote ${process} from ${environment}`;
+  const [choice] = choicesOf(deployment, row);
+  const behind = environments.find(
+    (_, index) => index > column && cells[index]?.version !== version,
+  );
+  const next = choice?.isLater || behind;
+  const verb = choice?.isRequest ? "Request promotion" : "Promote";
+  const promoteLabel = `${verb}${choice?.isRequest ? " of" : ""} ${process} from ${environment}`;
   const promote = {
     small: true,
     icon: ArrowRight,
-    need: { permission: "process.promote", process, anywhere: true },
+    need: choice
+      ? undefined
+      : { permission: "process.promote", environment: behind?.environment, process },
     onClick: () => open("promote"),
   };
   return (
@@ -190,7 +249,7 @@ function Cell(props: Props & { row: Row; column: number; open: (kind: Opened["ki
           <IconButton {...promote} label={promoteLabel} />
         ) : (
           <Button {...promote} aria-label={promoteLabel}>
-            Promote
+            {verb}
           </Button>
         ))}
       {deployment.former.length > 0 && (

@@ -1,6 +1,8 @@
 import type { Schema } from "@/api/client";
 
 export type Environment = Schema<"EnvironmentShape">;
+/** An environment to promote to. The user may be unable to see more of it. */
+export type Target = Schema<"PromotionTargetShape">;
 export type Deployment = Schema<"DeploymentShape">;
 
 const STAGES = [/^(dev|local|sandbox)/, /^(test|qa|int)/, /^(stag|uat|pre)/, /^(prod|live)/];
@@ -22,6 +24,6 @@ export const CONDITIONS: Record<string, { label: string; meaning: string }> = {
   owner: { label: "Owner", meaning: "Each new version names an owner" },
 };
 
-export function ruleOf(environments: Environment[], name: string): string[] {
+export function ruleOf(environments: Target[], name: string): string[] {
   return environments.find(({ environment }) => environment === name)?.promotion_rule ?? [];
 }

@@ -14,6 +14,7 @@ import { UpgradeProgress } from "./administration/Upgrade";
 import { Count, countColumns, DataAge, DeploymentBadge, HealthBadge, Labels } from "./cells";
 import { LinkBadge, NONE, SiteLink, TrustBadge } from "./cells";
 import { HubHolds } from "./moves/HubHolds";
+import { Orders } from "./Orders";
 import { DEPLOYMENT_STATES, LINK_STATES, selectSites, urgency } from "./sites";
 import type { Site } from "./sites";
 import styles from "./sites.module.css";
@@ -71,6 +72,7 @@ export function Hub({ sites }: Props) {
   return (
     <>
       <HubHolds />
+      <Orders sites={sites} />
       <Totals sites={sites} />
       <Tabs label="Across sites" tabs={tabs} value={tab} onChange={setTab} />
     </>

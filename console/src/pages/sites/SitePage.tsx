@@ -72,7 +72,7 @@ export default function SitePage() {
                 places={heldAt([{ ...deployment, site: site.name }])}
               />
             ))}
-            <Orders rows={site.orders} />
+            <Orders sites={[site]} />
             <DroppedSites rows={site.dropped} />
             {site.report_age_ms !== null && <Figures site={site} />}
             {site.link.state !== "awaiting_enrolment" && (

@@ -13,8 +13,8 @@ const DESCRIPTIONS = {
 };
 const STEPS = [
   [
-    "1. Start a hub",
-    "For a trial, run this. In production, give the voters the hub setting.",
+    "1. Make this cluster a hub",
+    "For a local cluster, run this in its folder, which restarts it. On servers, give each voter the hub setting.",
     "molecule up --hub",
   ],
   [

@@ -33,7 +33,9 @@ LIST_AUDIT = ReadOperation(
         ),
         Parameter("action", "An action or operation, such as `process.promote`. Allows `*`."),
         Parameter("environment", "The environment of the target. Allows `*`."),
-        Parameter("target", "The name of the resource that was requested. Allows `*`."),
+        Parameter(
+            "target", "The requested resource, or a deployed or approved process. Allows `*`."
+        ),
         Parameter("key", "An exact business key, as `VALUE` or `NAME=VALUE`."),
         Parameter("outcome", f"One of {', '.join(OUTCOMES)}."),
         Parameter("since", "Only requests at or after this time.", "instant"),

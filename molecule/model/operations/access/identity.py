@@ -1,6 +1,8 @@
 """The operations on API tokens, local users, sessions and OIDC sign-in."""
 
-from typing import NotRequired, TypedDict
+from typing import Annotated, NotRequired, TypedDict
+
+from pydantic import Field
 
 from molecule.model.operations.declaration.base import (
     PUBLIC,
@@ -14,7 +16,7 @@ from molecule.model.operations.declaration.parameters import (
     Parameter,
 )
 from molecule.model.operations.declaration.placement import Local
-from molecule.model.operations.declaration.routes import CustomRoute, Route
+from molecule.model.operations.declaration.routes import CustomRoute, JsonBody, Route
 from molecule.model.schemas.access.oidc import DeviceAuthorizationShape
 from molecule.model.schemas.access.second_factors import SecondFactorPage, SecondFactorShape
 from molecule.model.schemas.access.sessions import SessionPage, SessionShape
@@ -254,6 +256,31 @@ RESET_SECOND_FACTOR = ActionOperation(
         returns=SecondFactorShape,
     ),
     audit_as="user.reset_totp",
+)
+
+
+class TurnOffArguments(TypedDict):
+    """Proof that the caller has the second factor."""
+
+    code: Annotated[str, Field(max_length=64, description="From the app, or a recovery code.")]
+
+
+TURN_OFF_SECOND_FACTOR = ActionOperation(
+    "totp_turn_off",
+    TurnOffArguments,
+    idempotent=False,
+    permission=SIGNED_IN,
+    redact=False,
+    runs=Local.ACCESS,
+    route=Route(
+        "POST /totp/turn-off",
+        "Remove your own second factor, unless the cluster requires one.",
+        name="turn_off_second_factor",
+        tag="access",
+        body=JsonBody("TurnOffSecondFactorBody"),
+        returns=SecondFactorShape,
+    ),
+    audit_as="user.turn_off_totp",
 )
 SIGN_OUT = ActionOperation(
     "sign_out",

@@ -35,6 +35,7 @@ from molecule.model.schemas.hybrid.site_models import (
     SitePage,
     SiteShape,
     SiteUsagePage,
+    WithdrawnOrderShape,
 )
 from molecule.model.settings.hub_address import LinkAddress
 
@@ -53,6 +54,14 @@ class LabelSiteArguments(TypedDict):
 
     labels: Annotated[dict[str, str], Field(default={}, description="The labels to add or change.")]
     remove: Annotated[list[str], Field(default=[], description="The keys of the labels to remove.")]
+
+
+class WithdrawOrderArguments(TypedDict):
+    """The process, trigger or connection whose order is withdrawn."""
+
+    environment: Annotated[str, Field(max_length=256)]
+    kind: Literal["process", "trigger", "connection"]
+    name: Annotated[str, Field(max_length=256)]
 
 
 class ConnectArguments(TypedDict, total=False):
@@ -97,6 +106,22 @@ LABEL_SITE: Final = ActionOperation(
         body=JsonBody("SiteLabelsBody"),
         returns=SiteLabelsShape,
     ),
+)
+WITHDRAW_ORDER: Final = ActionOperation(
+    "withdraw_order",
+    WithdrawOrderArguments,
+    permission="site.control",
+    scope=Scope.SITES,
+    idempotent=False,
+    redact=False,
+    runs=Local.LINK,
+    route=Route(
+        "POST /sites/{name}/orders/withdraw",
+        "Withdraw a pause or a resume that a site has not applied.",
+        body=JsonBody("WithdrawOrderBody"),
+        returns=WithdrawnOrderShape,
+    ),
+    audit_as="site.withdraw_order",
 )
 REMOVE_SITE: Final = ActionOperation(
     "remove_site",

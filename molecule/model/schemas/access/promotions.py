@@ -37,6 +37,9 @@ class ChangeSetShape(OpenShape, RolledOut):
     decision_reason: str
     changes_settings: bool
     needs_administrator: bool = Field(False, description="Whether an approval would grant places.")
+    requested_from: str = Field(
+        "", description="The source environment, if the author could only request the promotion."
+    )
     processes: list[ProcessChangeShape]
 
 
@@ -50,4 +53,18 @@ class ChangeSetPage(Shape):
     """One page of promotion requests or deployments, newest first."""
 
     items: list[ChangeSetShape]
+    next: str | None
+
+
+class PromotionTargetShape(Shape):
+    """An environment that accepts the caller's promotion requests."""
+
+    environment: str
+    promotion_rule: list[str]
+
+
+class PromotionTargetPage(Shape):
+    """One page of the environments that accept the caller's promotion requests."""
+
+    items: list[PromotionTargetShape]
     next: str | None

@@ -39,13 +39,22 @@ class SiteLinkShape(Shape):
     reconnects: int
 
 
-class SiteOrderShape(Shape):
-    """A pause or a resume that waits for a site, or that did not take effect there."""
-
+class _Order(Shape):
     environment: str
     kind: Literal["process", "trigger", "connection"]
     name: str
     action: str = Field(description="`pause`, `freeze`, `stop` or `resume`.")
+
+
+class WithdrawnOrderShape(_Order):
+    """A pause or a resume that a site will not get."""
+
+    site: str
+
+
+class SiteOrderShape(_Order):
+    """A pause or a resume that waits for a site, or that did not take effect there."""
+
     state: Literal["waiting", "dropped"]
     reason: str = Field(description="Why the order was dropped.")
     age_ms: int

@@ -21,7 +21,7 @@ from molecule.model.operations.administration.nodes import JOIN_CLUSTER
 from molecule.model.operations.declaration.base import PUBLIC, SUBMIT
 from molecule.model.operations.declaration.scopes import Scope
 from molecule.node.access.api_call import ApiCall
-from molecule.node.access.audit import event_fields, key_digests
+from molecule.node.access.audit import combined_requests, event_fields, key_digests
 from molecule.node.access.audit.event_buffer import WINDOW_MS, Budget, Source
 from molecule.node.access.audit.key_digests import KeyDigests
 from molecule.node.access.audit.request_environment import environment_of
@@ -96,6 +96,8 @@ class Auditor:
         """Commit the `started` record of a change. If this raises, the change must not be made."""
         if not event_fields.is_change(request.call) or _is_public(request):
             return
+        if combined_requests.is_already_recorded():
+            return
         budget = self._late_denials.get((request.actor.subject, request.call.operation.name))
         if budget is not None and budget.is_empty(self.writer.now_ms()):
             raise errors.Overloaded(
@@ -154,7 +156,7 @@ class Auditor:
 
     def _record_failure(self, request: AuditedRequest, outcome: str, code: str) -> None:
         if request.started:
-            self.writer.add(self._event(request, outcome, code))
+            combined_requests.record_failure(self._event(request, outcome, code), self.writer.add)
         elif event_fields.is_change(request.call) or request.call.credentials.tool:
             self.writer.add(self._event(request, outcome, code), _denial_source(request))
         elif request.actor == ADMIN:
@@ -162,6 +164,8 @@ class Auditor:
 
     async def _record_success(self, request: AuditedRequest) -> None:
         call = request.call
+        if combined_requests.is_already_recorded():
+            return
         if _is_public(request):
             if "session" in request.view:
                 request.actor = Actor(ActorKind.USER, request.view["user"])

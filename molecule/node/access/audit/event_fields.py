@@ -17,6 +17,7 @@ from molecule.model.operations.deployments import APPLY, PROMOTE, ROLL_BACK
 from molecule.model.operations.erasure import ERASE
 from molecule.model.operations.executions import RESOLVE_EXECUTION, RESUME_EXECUTION, RETRY_EDITED
 from molecule.model.operations.hybrid.site_table import ADD_SITE_TO_TABLE, EDIT_SITE_TABLE
+from molecule.model.operations.hybrid.sites import WITHDRAW_ORDER
 from molecule.model.operations.replays import REPLAY, REPLAY_TEST_CASE
 from molecule.model.operations.tables_queues_triggers import DELETE_ROW, GET_ROW, PUT_ROW
 from molecule.node.access.api_call import ApiCall
@@ -34,6 +35,7 @@ _ARGUMENTS: Final = (
     *("on_conflict", "choices", "overwrite", "remove_needed", "accept_replay", "complete"),
 )
 _POLICY_PERMISSIONS: Final = (
+    "backup.configure",
     "environment.",
     "grant.",
     "role.",
@@ -81,6 +83,11 @@ def describe(call: ApiCall, actor: Actor, environment: str) -> c.AuditEvent:
     details = {"owner": actor.owner.subject} if actor.owner else {}
     if credentials.site:
         details["site"] = credentials.site[:_NAME_LENGTH_MAX]
+    if operation is WITHDRAW_ORDER:  # Like the order, which has its subject as the target.
+        target, details["site"] = (
+            _text(call.arguments.get("name", "")),
+            call.name[:_NAME_LENGTH_MAX],
+        )
     if credentials.tool:
         details["tool"] = credentials.tool[:_NAME_LENGTH_MAX]
     if operation in _LIVE_OPERATIONS and (step := call.arguments.get("options", {}).get("step")):
@@ -137,6 +144,8 @@ def result_details(call: ApiCall, view: Mapping[str, Any]) -> dict[str, str]:
         return {"execution": view["execution"]}
     if call.operation is ERASE and view.get("erasure"):
         return {name: _text(view[name]) for name in ("erasure", "complete", "summary")}
+    if call.operation is WITHDRAW_ORDER:
+        return {"order": f"{view['action']} {view['kind']}"}
     if call.operation is APPLY:
         return {"processes": _versions(view)}
     if call.operation in (EDIT_SITE_TABLE, ADD_SITE_TO_TABLE) and view.get("applied"):

@@ -143,6 +143,11 @@ def _may_list(actor: Actor, record: Mapping[str, Any]) -> bool:
     return policy.allows(actor, audit.LIST_AUDIT.permission, Resource(record["environment"]))
 
 
+def _deployed_processes(record: Mapping[str, Any]) -> list[str]:
+    """Return the processes of a deployment or an approval, whose target is not a process."""
+    return [each.partition("@")[0] for each in record["details"].get("processes", "").split()]
+
+
 def _matches(record: Mapping[str, Any], query: Mapping[str, str]) -> bool:
     try:
         actors = (record["actor"], record["details"].get("owner", ""))
@@ -150,7 +155,7 @@ def _matches(record: Mapping[str, Any], query: Mapping[str, str]) -> bool:
             "actor": (*actors, *(actor.partition(":")[2] for actor in actors)),
             "action": (record["action"], record["operation"]),
             "environment": (record["environment"],),
-            "target": (record["target"],),
+            "target": (record["target"], *_deployed_processes(record)),
             "outcome": (record["outcome"],),
             "key": tuple(digests_in(record)) if "key" in query else (),
         }

@@ -1,12 +1,15 @@
-"""List and reset the second factors of local and LDAP users."""
+"""List and remove the second factors of local and LDAP users."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from typing import Any
 
 from molecule.access import policy
-from molecule.model.errors import NotFound
+from molecule.access.policy import ActorKind
+from molecule.model.errors import Conflict, Forbidden, NotFound, Unauthenticated
 from molecule.model.operations.access import identity
 from molecule.model.operations.declaration.base import NoArguments
+from molecule.model.settings.security_settings import SecuritySettings
 from molecule.node.access.identity.records import (
     LDAP,
     LOCAL,
@@ -16,13 +19,14 @@ from molecule.node.access.identity.records import (
     Account,
     SecondFactor,
 )
-from molecule.node.access.identity.second_factors import second_factor_deletions
+from molecule.node.access.identity.second_factors import SecondFactors, second_factor_deletions
 from molecule.node.access.identity.session_store import SessionStore
 from molecule.node.access.identity.token_resolver import IdentityDirectory
 from molecule.node.access.records.record_store import RecordStore
 from molecule.node.access.request_guard import current_caller
 from molecule.node.access.roles.validation import scope_of
 from molecule.node.operation_handlers import ActionCall, View, handles_action, handles_read
+from molecule.wire.v1 import commands_pb2 as c
 
 
 @dataclass(frozen=True)
@@ -32,6 +36,8 @@ class SecondFactorApi:
     records: RecordStore
     sessions: SessionStore
     directory: IdentityDirectory
+    factors: SecondFactors
+    security: SecuritySettings
 
     @handles_read(identity.LIST_SECOND_FACTORS)
     async def page(self, _name: str, _query: Mapping[str, str]) -> View:
@@ -46,15 +52,45 @@ class SecondFactorApi:
     async def reset(self, call: ActionCall[NoArguments]) -> View:
         """Remove a user's second factor, and end their sessions."""
         name = call.name.lower()
-        account = Account(name, LOCAL if self.records.version(USERS, name) else LDAP)
-        factor = self.records.get(SECOND_FACTORS, account.key)
-        if factor is None:
-            raise NotFound(f"{name} has no second factor; see `molecule totp list`")
+        account, factor = self._find(name)
         for right in self.directory.user_actor(name, factor.groups).rights:
             for permission in right.permissions:
                 policy.require(call.actor, permission, scope_of(right))
         changes = second_factor_deletions(account)
         changes += map(SESSIONS.delete, self.sessions.ids_of(name))
+        return await self._remove(call, account, factor, changes)
+
+    @handles_action(identity.TURN_OFF_SECOND_FACTOR)
+    async def turn_off(self, call: ActionCall[identity.TurnOffArguments]) -> View:
+        """Remove the caller's own second factor, given one of its codes."""
+        if call.actor.kind is not ActorKind.USER:
+            raise Forbidden("only a signed-in user can turn off their second factor")
+        if self.security.requires_totp:
+            raise Conflict("this cluster requires a second factor, so you can only replace it")
+        account, factor = self._find(call.actor.name)
+        version = self.records.version(SECOND_FACTORS, account.key)
+        try:
+            await self.factors.check(account, call.arguments["code"], within_s=call.within_s)
+        except Unauthenticated as error:
+            # Status 401 would make a client discard its session.
+            raise Forbidden(error.message) from None
+        changes = second_factor_deletions(account, expected=version)
+        return await self._remove(call, account, factor, changes)
+
+    def _find(self, name: str) -> tuple[Account, SecondFactor]:
+        account = Account(name, LOCAL if self.records.version(USERS, name) else LDAP)
+        factor = self.records.get(SECOND_FACTORS, account.key)
+        if factor is None:
+            raise NotFound(f"{name} has no second factor; see `molecule totp list`")
+        return account, factor
+
+    async def _remove(
+        self,
+        call: ActionCall[Any],
+        account: Account,
+        factor: SecondFactor,
+        changes: Sequence[c.AccessChange],
+    ) -> View:
         await self.records.commit(call.actor, changes, within_s=call.within_s)
         await call.wait_until_visible()
         return {**_view(account.key, factor), "state": "reset", "recovery_codes_left": 0}

@@ -144,9 +144,11 @@ class SecondFactors:
         return self.vault.unseal(encrypted, environment=_ENVIRONMENT, name=account.key, version=1)
 
 
-def second_factor_deletions(account: Account) -> list[c.AccessChange]:
+def second_factor_deletions(
+    account: Account, *, expected: int | None = None
+) -> list[c.AccessChange]:
     """Return the changes that remove an account's second factor and unfinished enrollment."""
-    return [SECOND_FACTORS.delete(account.key), ENROLLMENTS.delete(account.key)]
+    return [SECOND_FACTORS.delete(account.key, expected=expected), ENROLLMENTS.delete(account.key)]
 
 
 def _after_failure(factor: SecondFactor, now_ms: int) -> SecondFactor:

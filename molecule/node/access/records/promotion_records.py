@@ -79,6 +79,8 @@ class ChangeSet:
     replay_accepted_by: str = ""
     grants: tuple[Grant, ...] = ()
     """What an open request would newly reach. Only an administrator can then approve it."""
+    requested_from: str = ""
+    """The source of a promotion whose author may not deploy it. The approver must be allowed to."""
 
 
 CHANGE_SETS: Final = RecordKind("change_set", ChangeSet)

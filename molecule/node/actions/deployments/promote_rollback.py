@@ -11,6 +11,7 @@ that an operator made in between.
 
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, replace
+from typing import Final
 
 import orjson
 
@@ -66,6 +67,8 @@ from molecule.node.tenants.destination_checks import Uses
 from molecule.node.tenants.promotion_gate import PromotionGate, Proposal
 from molecule.wire.v1 import commands_pb2 as c
 
+_REQUEST_RULES: Final = 13
+
 
 @dataclass(frozen=True, slots=True)
 class _Activation:
@@ -79,6 +82,8 @@ class _Activation:
     files: Mapping[str, bytes]
     trigger_on: bool | None = None
     accept_replay: str = ""
+    requested_from: str = ""
+    """The source of a promotion that the caller may only request."""
 
 
 class VersionActions:
@@ -142,6 +147,13 @@ class VersionActions:
                 f"there is no environment {target}; existing environments: {available} (to "
                 "create an environment, apply only its settings first)"
             )
+        is_request = not policy.allows(actor, PROMOTE.permission, Resource(target, process))
+        if is_request and state.rules_version < _REQUEST_RULES:
+            # An older node would let it be approved by a user who may not deploy it.
+            raise Conflict(
+                f"you can request a promotion once the upgrade is finalized; until then, it needs "
+                f"the permission {PROMOTE.permission} in {target}"
+            )
         current = state.deployments.get((target, name))
         activation = _Activation(
             target,
@@ -152,6 +164,7 @@ class VersionActions:
             files or {},
             trigger_on=fields.get("trigger_on"),
             accept_replay=fields.get("accept_replay", ""),
+            requested_from=source if is_request else "",
         )
         _check_expected_version(activation, fields)
         merge = self._deployer.start_merge(actor, target, fields)
@@ -184,6 +197,9 @@ class VersionActions:
             )
         records, versions = self._deployer.records, {process: activation.version.id}
         changes = await bases.after_promotion(merge, process, source_deployment.version, built)
+        if is_request and activation.active and activation.active.version == activation.version.id:
+            # The base and the tests of the active version would change without an approval.
+            changes, versions = [], {}
         if activation.trigger_on is not None:
             changes += await bases.after_switch(merge, process, is_on=activation.trigger_on)
         await drift.commit(records, actor, changes, within_s=within_s)
@@ -310,7 +326,8 @@ class VersionActions:
         self, actor: Actor, activation: _Activation, fit: JsonObject, *, within_s: float
     ) -> JsonObject:
         version, active = activation.version, activation.active
-        version_permissions.require_version_connections(actor, activation.environment, version)
+        if not activation.requested_from:
+            version_permissions.require_version_connections(actor, activation.environment, version)
         settings = orjson.loads(await self._sources.settings(activation.environment))
         required = placement.requirements(self._state(), activation.environment, version)
         is_volatile = version.durability == "volatile"
@@ -323,7 +340,9 @@ class VersionActions:
             is_on = active.trigger_on
         has_trigger = version.has_trigger or version.listener is not None
         if has_trigger and activation.trigger_on not in (None, is_on):
-            resource = Resource(activation.environment, version.process)
+            resource = Resource(
+                activation.requested_from or activation.environment, version.process
+            )
             policy.require(actor, APPLY.permission, resource)
             is_on = activation.trigger_on
         command = c.ActivateVersion(
@@ -356,6 +375,7 @@ class VersionActions:
             activation.reason,
             activation.files,
             accept_replay=activation.accept_replay,
+            requested_from=activation.requested_from,
         )
         result = await self._gate.deploy(proposal, commit, within_s=within_s)
         rejections.require_applied(

@@ -5,16 +5,18 @@ from dataclasses import replace
 from typing import Any
 
 from molecule.access import policy
+from molecule.access.grants import Resource
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Rejected
 from molecule.config import Limits
 from molecule.model.errors import Conflict, Forbidden, MoleculeError, OutcomeUnknown
 from molecule.model.naming.ids import ProcessName, VersionId
 from molecule.model.operations import promotions
+from molecule.model.operations.deployments import APPLY
 from molecule.model.operations.environments import ALLOW_OUTBOUND
-from molecule.node.access import promotion_rules
+from molecule.node.access import promotion_rules, version_permissions
 from molecule.node.access.records import promotion_records
-from molecule.node.access.records.promotion_records import OPEN, ChangeSet, Status
+from molecule.node.access.records.promotion_records import OPEN, ChangeSet, Content, Status
 from molecule.node.actions import change_reason
 from molecule.node.actions.deployments import (
     cluster_capacity,
@@ -126,7 +128,11 @@ class PromotionActions:
         """Return the request with the caller's decision, and the version of its record."""
         change, version = self._store.get(call.name)
         for resource in change.content.resources():
-            policy.require(call.actor, call.operation.permission, resource)
+            is_at_source = status == "withdrawn" and change.requested_from
+            needed = (
+                replace(resource, environment=change.requested_from) if is_at_source else resource
+            )
+            policy.require(call.actor, call.operation.permission, needed)
         if change.status not in OPEN:
             raise Conflict(f"promotion {change.id} is already {change.status}")
         decided = replace(
@@ -172,11 +178,15 @@ class PromotionActions:
         state, content = self._state(), change.content
         rule = promotion_rules.rule_of(state, content.environment)
         # Without a rule, an administrator may approve what a token of their own has requested.
-        needs_another = not change.grants or (rule is not None and rule.approval)
+        needs_another = (
+            not change.grants or change.requested_from or (rule is not None and rule.approval)
+        )
         if needs_another and actor.person == change.person:
             raise Forbidden(
                 f"{change.person} requested promotion {change.id}, so another user must approve it"
             )
+        if change.requested_from:
+            self._require_right_to_deploy(actor, content)
         part = promotion_records.outdated_part(state, content)
         if rule is not None and content.new_versions and set(rule.checks) - set(change.checks):
             part = "the promotion rule"
@@ -185,6 +195,12 @@ class PromotionActions:
                 f"promotion {change.id} is outdated, because {part} of {content.environment} "
                 "changed after it was requested: reject or withdraw it, and request it again"
             )
+
+    def _require_right_to_deploy(self, actor: policy.Actor, content: Content) -> None:
+        for item in content.processes:
+            policy.require(actor, APPLY.permission, Resource(content.environment, item.process))
+            version = self._state().versions[ProcessName(item.process), VersionId(item.version)]
+            version_permissions.require_version_connections(actor, content.environment, version)
 
     async def _commands(self, change: ChangeSet) -> list[c.Command]:
         environment = change.content.environment

@@ -82,7 +82,7 @@ class CredentialActions:
     async def _handle_wrap(self, call: ActionCall[NoArguments]) -> View:
         """Rewrap the credentials of the named environment, or of all if the name is empty."""
         view = await self._wrap(call.actor, call.name, within_s=call.within_s)
-        if self._backups is None or call.name:
+        if self._backups is None or self._backups.settings is None or call.name:
             return view
         # Earlier backups hold credentials that only the old key opens, whatever encrypts the file.
         await call.barrier.catch_up()

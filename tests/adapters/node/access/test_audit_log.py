@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from molecule.access.grants import Right
-from molecule.access.policy import Actor, ActorKind
+from molecule.access.policy import ADMIN, Actor, ActorKind
 from molecule.model.errors import (
     ApprovalRequired,
     Conflict,
@@ -35,9 +35,10 @@ from molecule.model.operations.deployments import APPLY
 from molecule.model.operations.executions import LIST_EXECUTIONS, RESOLVE_EXECUTION
 from molecule.model.operations.gateway import GET_METRICS
 from molecule.model.operations.processes import PAUSE_PROCESS
+from molecule.model.operations.promotions import APPROVE_PROMOTION
 from molecule.model.operations.tables_queues_triggers import PUT_ROW
 from molecule.node.access.api_call import ApiCall
-from molecule.node.access.audit.auditor import LATE_DENIALS_BURST
+from molecule.node.access.audit.auditor import LATE_DENIALS_BURST, AuditedRequest
 from molecule.node.access.audit.event_buffer import BURST
 from molecule.node.replication import storage_rows
 from molecule.node.wiring.audit import AuditComponents
@@ -311,6 +312,15 @@ async def test_a_denied_scrape_is_recorded(site):
         await site.gateway.service.read(request)
     (record,) = await site.records(actor="ben")
     assert (record["action"], record["outcome"]) == ("metrics.read", "denied")
+
+
+async def test_the_filter_for_a_process_finds_who_approved_it(site):
+    processes = [{"process": name, "version": "abc"} for name in ("greet", "orders")]
+    request = AuditedRequest(ApiCall(APPROVE_PROMOTION, "c1", {}, d.Credentials()), ADMIN)
+    async with site.audit.auditor.observe(request):
+        request.view = {"author": "user:bo", "processes": processes}
+    assert [one["action"] for one in await site.records(target="orders")] == ["promotion.approve"]
+    assert await site.records(target="order") == []
 
 
 async def test_the_list_is_filtered_paged_and_limited_to_the_callers_environments(site):

@@ -119,6 +119,20 @@ async def test_a_reset_needs_the_users_permissions_and_ends_their_sessions(node)
     assert (await node.send("GET /totp"))["items"] == []
 
 
+async def test_a_user_turns_off_their_own_second_factor_with_a_code(node):
+    await node.user("anna")
+    secret, session = await enroll(node)
+    await node.send("POST /totp/turn-off", session["token"], code="000000", status=403)
+    await node.send("POST /totp/turn-off", code=next_code(node, secret), status=403)
+    node.restart(totp="required")
+    await node.send("POST /totp/turn-off", session["token"], code="000000", status=409)
+    node.restart()
+    await node.sign_in("anna", status=401)
+    await node.send("POST /totp/turn-off", session["token"], code=next_code(node, secret))
+    assert (await node.send("GET /totp", session["token"]))["items"] == []
+    await node.sign_in("anna")
+
+
 async def test_a_second_factor_survives_a_rotation_of_the_master_key(node, monkeypatch):
     await node.user("anna")
     secret, _ = await enroll(node)

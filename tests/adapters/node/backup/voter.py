@@ -38,8 +38,7 @@ class Voter:
         self.documents_ms = 0
         """The current time of the document store's clock."""
 
-    async def propose_with_retry(self, commands: Sequence[c.Command], *, within_s: float) -> Any:
-        del within_s
+    async def propose_with_retry(self, commands: Sequence[c.Command], **_options: object) -> Any:
         return SimpleNamespace(outcomes=self.replica.commit(*commands).outcomes)
 
     def metric(self, name: str) -> float:

@@ -42,6 +42,8 @@ export function usePromotionPlan(source: Deployment, target = "", replaced?: str
           : [],
     },
     body: { ...merge.body, saved_tests: plan?.has_tests || undefined },
+    replaces: Boolean(plan?.replaced),
+    isTriggerOn: Boolean(plan?.trigger_on),
     hasTests: Boolean(plan?.has_tests),
     isBlocked: planning.isLoading || planning.isPlaceholderData || hasConflicts,
     withoutShownWarnings: <T extends { warnings: string[] }>(result: T): T => ({

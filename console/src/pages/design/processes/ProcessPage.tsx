@@ -12,6 +12,7 @@ import { useExecutions } from "@/pages/executions/execution";
 import { ExecutionTable } from "@/pages/executions/ExecutionTable";
 import { processHref } from "@/pages/executions/links";
 import { RunProcessButton } from "@/pages/executions/RunProcessButton";
+import { HubOrders } from "@/pages/sites/Orders";
 import { OtherVersions, SiteStates } from "@/pages/sites/places";
 import { DeployedWebhook } from "@/pages/triggers/webhook/DeployedWebhook";
 import { Badge, Card, EmptyList, EmptyState, Facts, LinkButton, Loaded, Notice, Page } from "@/ui";
@@ -104,6 +105,15 @@ function Deployed({ deployment, others }: { deployment: Deployment; others: Depl
         </>
       }
     >
+      {sites && (
+        <HubOrders
+          only={(order) =>
+            order.environment === environment &&
+            order.kind !== "connection" &&
+            order.name === process
+          }
+        />
+      )}
       {deployment.paused && (
         <Notice tone="warning" title="New executions wait until the process is resumed">
           Paused by <Subject name={deployment.paused_by} /> <Time ms={deployment.paused_at_ms} />.{" "}

@@ -7,60 +7,63 @@ import { Checkbox, Dialog, Notice, Select } from "@/ui";
 import { useVersions } from "@/ui/Version";
 import { VersionDiff } from "../CompareDialog";
 import { DeployDialog } from "../DeployDialog";
-import { ruleOf } from "../stages";
-import type { Deployment, Environment } from "../stages";
+import type { Deployment } from "../stages";
 import { explainRefusal } from "./needs";
 import { TargetConnections } from "./TargetConnections";
+import type { Choice } from "./targets";
 
 interface Props {
   source: Deployment;
   /** The process's deployments in all environments. */
   active: Deployment[];
-  environments: Environment[];
+  choices: Choice[];
   onClose: () => void;
 }
 
-export function PromoteDialog({ source, active, environments, onClose }: Props) {
+export function PromoteDialog({ source, active, choices, onClose }: Props) {
   const { process, version } = source;
   const can = useCan();
   const versions = useVersions(process);
   const activeIn = (name: string) => active.find((each) => each.environment === name);
-  const need = (environment?: string) => ({ permission: "process.promote", environment, process });
-  const names = environments.map(({ environment }) => environment);
-  const position = names.indexOf(source.environment);
-  const candidates = [...names.slice(position), ...names.slice(0, position)].filter(
-    (name) => activeIn(name)?.version !== version,
-  );
-  const targets = candidates.filter((name) => can(need(name)));
-  const [target, setTarget] = useState(targets[0]);
+  const [chosen, choose] = useState("");
+  const choice = choices.find(({ environment }) => environment === chosen) ?? choices[0];
+  const target = choice?.environment;
   const [switches, setSwitches] = useState(new Map<string, boolean>());
   const plan = usePromotionPlan(source, target, target && activeIn(target)?.version);
   const title = `Promote ${process} from ${source.environment}`;
-  if (!target) {
+  if (!choice || !target) {
     return (
       <Dialog title={title} onClose={onClose}>
-        <p>{describeMissing(need(candidates[0]))}</p>
+        <p>There is no environment to which you can promote this version.</p>
       </Dialog>
     );
   }
   const current = activeIn(target);
   const replaced = current?.version;
-  const rule = ruleOf(environments, target);
-  const isOff = source.has_trigger && !current?.trigger_on;
-  const switchNeed = { ...need(target), permission: "process.apply" };
+  const { isRequest } = choice;
+  const rule = isRequest ? [...choice.promotion_rule, "approval"] : choice.promotion_rule;
+  const isVisible = can({ permission: "process.list", environment: target, process });
+  const isOff = source.has_trigger && !(isVisible ? current?.trigger_on : plan.isTriggerOn);
+  const switchNeed = {
+    permission: "process.apply",
+    environment: isRequest ? source.environment : target,
+    process,
+  };
   const asksTrigger = isOff && can(switchNeed);
   // A trigger that was left off in the target stays off unless the user chooses otherwise.
-  const switchesOn = switches.get(target) ?? (source.trigger_on && !current?.has_trigger);
+  const switchesOn =
+    switches.get(target) ??
+    (source.trigger_on && (isVisible ? !current?.has_trigger : !plan.replaces));
   return (
     <DeployDialog
-      environment={target}
+      environment={isVisible ? target : undefined}
       title={title}
       label="Promote"
       rule={plan.hasTests ? rule.filter((each) => each !== "tests") : rule}
       isBlocked={plan.isBlocked}
       clearsErrorOnEdit
       onClose={onClose}
-      change={plan.change}
+      change={isRequest ? undefined : plan.change}
       run={(reason, files, acceptance) =>
         request("post", "/processes/{process}/promote", {
           path: { process },
@@ -80,25 +83,31 @@ export function PromoteDialog({ source, active, environments, onClose }: Props) 
           .catch((error) => Promise.reject(explainRefusal(error, target)))
       }
       done={({ has_trigger, trigger_on }) =>
-        `Promoted ${process} to ${target}.${has_trigger ? ` Its trigger is ${trigger_on ? "on" : "off"}.` : ""}`
+        isRequest
+          ? `${target} already runs this version of ${process}.`
+          : `Promoted ${process} to ${target}.${has_trigger ? ` Its trigger is ${trigger_on ? "on" : "off"}.` : ""}`
       }
     >
       <Select
         label="Target environment"
         hint={
-          replaced
-            ? `${versions.describe(version)} replaces ${versions.describe(replaced)}. If either environment changes first, nothing is deployed.`
-            : `${process} is not deployed there yet. It starts with ${versions.describe(version)}.`
+          !isVisible
+            ? `The request is for ${versions.describe(version)}. Your roles do not show what runs in ${target}.`
+            : replaced
+              ? `${versions.describe(version)} replaces ${versions.describe(replaced)}. If either environment changes first, nothing is deployed.`
+              : `${process} is not deployed there yet. It starts with ${versions.describe(version)}.`
         }
         value={target}
-        onChange={setTarget}
-        options={targets}
+        onChange={choose}
+        options={choices.map(({ environment }) => environment)}
       />
-      <TargetConnections
-        key={target}
-        {...{ source, target }}
-        needsApproval={rule.includes("approval")}
-      />
+      {(!isRequest || can({ permission: "process.apply", environment: target })) && (
+        <TargetConnections
+          key={target}
+          {...{ source, target }}
+          needsApproval={choice.promotion_rule.includes("approval")}
+        />
+      )}
       {asksTrigger && (
         <div className="field">
           <Checkbox
@@ -120,7 +129,7 @@ export function PromoteDialog({ source, active, environments, onClose }: Props) 
         </Notice>
       )}
       {plan.notice}
-      <VersionDiff process={process} from={replaced} to={version} />
+      {isVisible && <VersionDiff process={process} from={replaced} to={version} />}
     </DeployDialog>
   );
 }

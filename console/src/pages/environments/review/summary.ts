@@ -129,6 +129,10 @@ export function summarize(file: DiffFile, copies: readonly string[]): FileSummar
     changes: [`${plural(count("added"), "line")} added, ${count("removed")} removed.`],
     needsDiff: true,
   };
+  if (file.name === "new-grants") {
+    const changes = file.lines.filter(({ kind }) => kind === "added").map(({ text }) => text);
+    return { title: "Newly reachable after the approval", changes };
+  }
   if (folder === "environments" || !file.lines.length) return counted;
   if (count("removed") === file.lines.length) return { title, changes: ["Removed."] };
   if (count("added") === file.lines.length) {
