@@ -62,6 +62,7 @@ EXPLANATIONS: Final[Mapping[str, str]] = {
     # What became of the placement hint at acceptance
     "no_hint": "the receiving node did not request an immediate start",
     "valid": "the receiving node's placement hint was valid",
+    "in_group": "the request arrived with others, and starts with them if it can",
     "stale_incarnation": "the specified node had restarted or was unknown",
     "not_schedulable": "the node was lost, unreachable, unhealthy or draining",
     "no_slot": "the node had no free worker slot",

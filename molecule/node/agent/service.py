@@ -217,7 +217,8 @@ class Agent:
 
     def assignment_ended(self, execution: str, token: int) -> None:
         """Release an assignment whose final command was committed or rejected as stale."""
-        self.perform(self.core.assignment_ended(execution, token, now_us=boottime_us()))
+        if execution in self.core.held:  # A request that shares an attempt has no assignment.
+            self.perform(self.core.assignment_ended(execution, token, now_us=boottime_us()))
 
     async def wait_until_drained(self, *, is_free: bool) -> None:
         """Wait until the node is draining and has no work left.

@@ -113,7 +113,7 @@ def _explain_acceptance(events: Sequence[TimelineEvent]) -> Iterator[Answer]:
     first = events[0]
     actor, hint = first["facts"].get("actor", ""), first["facts"].get("hint", "")
     text = f"accepted from {actor}" if actor else "accepted"
-    if hint and hint not in ("valid", "no_hint"):
+    if hint and hint not in ("valid", "no_hint", "in_group"):
         text += f"; not started immediately: {scheduling_reasons.explain(hint)}"
     yield _event_answer(first, "accepted", text, actor=actor, hint=hint)
 

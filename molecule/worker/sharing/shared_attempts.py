@@ -31,9 +31,6 @@ from molecule.worker.sharing.shared_writes import SharedWrites
 _log = structlog.get_logger()
 
 
-type _Request = w.RunExecution | w.RunShared.Request
-
-
 @dataclass(slots=True)
 class _Group:
     orders: list[w.RunExecution] = field(default_factory=list)
@@ -129,10 +126,10 @@ class SharedAttempts:
     async def _run_together(self, group: _Group) -> dict[str, c.EndAttempt]:
         """Return the ends of the requests that have finished."""
         services = self._services
-        each: list[tuple[w.RunExecution, _Request]] = [
+        each = [
             (order, one)
             for order in group.orders
-            for one in (order, *order.requests)
+            for one in _requests_of(order)
             if not services.metrics.is_traced(one.execution, one.trace)
         ]
         if len(each) < 2:
@@ -168,6 +165,10 @@ class SharedAttempts:
             # An end can only be rejected as stale, and its execution then has another owner.
             await client.query(message)
         return ends
+
+
+def _requests_of(order: w.RunExecution) -> list[w.RunExecution | w.RunShared.Request]:
+    return [order, *order.requests]
 
 
 @contextlib.contextmanager

@@ -131,7 +131,12 @@ def submit_execution(
     label = record_queues.derive_key(state, version, command)
     node = None
     hint_refused = "no_hint"
-    if command.HasField("hint"):
+    carrier = None
+    if command.shares_attempt:
+        carrier = shared_attempts.open_carrier(state, command.environment, version, changes)
+    if carrier is not None:
+        hint_refused = "in_group"
+    elif command.HasField("hint"):
         node, hint_refused = placement.hinted_node(state, version, command)
     group = _join_group(state, command, changes)
     execution = new_execution(state, command, version, changes, group=group)
@@ -174,14 +179,12 @@ def submit_execution(
         repairs.on_accepted(state, execution, command, changes)
     if is_outdated:
         _cancel_replaced(state, execution, changes, replaced_by=newer)
-    elif command.shares_attempt and (
-        carrier := shared_attempts.carrier_for(state, execution, changes)
-    ):
+    elif carrier is not None and shared_attempts.may_join(state, execution, carrier):
         transitions.share_attempt(state, execution, carrier, changes)
     elif node is not None:
         transitions.assign(state, execution, node, changes, facts={"reason": "hint"})
-        if command.shares_attempt:
-            shared_attempts.offer(state, execution, changes)
+        if command.shares_attempt and shared_attempts.may_carry(state, execution):
+            changes.carrier = execution
     outcome_facts = {"execution": execution.id, "state": str(execution.state)}
     return Applied(execution.token, outcome_facts)
 

@@ -13,7 +13,7 @@ from typing import Final
 from molecule.cluster.rules import standby_protection
 from molecule.cluster.rules.scheduling import quotas
 from molecule.cluster.rules.write_order import writers
-from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.cluster_state import ClusterState, Version
 from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import NO_CARRIER, Execution
 from molecule.model.runtime.execution_states import ExecutionState
@@ -38,33 +38,32 @@ def may_share(state: ClusterState, execution: Execution) -> bool:
     )
 
 
-def offer(state: ClusterState, execution: Execution, changes: Changes) -> None:
-    """Let the entry's later requests join the attempt that has just been assigned."""
+def may_carry(state: ClusterState, execution: Execution) -> bool:
+    """Return whether other requests may join the attempt that has just been assigned."""
     quota = quotas.quota_of(state, execution.environment)
     # A row takes no slot, so a quota of running executions would not count it.
-    is_counted = quota is not None and quota.running
-    if not is_counted and may_share(state, execution) and not _open_to(state, execution, changes):
-        changes.carrier = execution
+    return not (quota and quota.running) and may_share(state, execution)
 
 
-def carrier_for(state: ClusterState, request: Execution, changes: Changes) -> Execution | None:
-    """Return the execution whose attempt a new request can join, if it could start now."""
-    carrier = _open_to(state, request, changes)
-    if carrier is None or not request.ready_serial or not may_share(state, request):
-        return None
-    return carrier if writers.covers(state, carrier, request) else None
-
-
-def _open_to(state: ClusterState, request: Execution, changes: Changes) -> Execution | None:
+def open_carrier(
+    state: ClusterState, environment: str, version: Version, changes: Changes
+) -> Execution | None:
+    """Return the carrier that this entry has assigned for a version, if its group has room."""
     carrier = changes.carrier
     is_open = (
         carrier is not None
         and carrier.state is ExecutionState.ASSIGNED
         and (carrier.environment, carrier.process, carrier.version)
-        == (request.environment, request.process, request.version)
+        == (environment, version.process, version.id)
         and len(state.shared_attempts.get(carrier.id, ())) + 1 < GROUP_SIZE_MAX
     )
     return carrier if is_open else None
+
+
+def may_join(state: ClusterState, request: Execution, carrier: Execution) -> bool:
+    """Return whether a new request could start now, and needs nothing that the attempt lacks."""
+    is_ready = request.ready_serial > 0 and may_share(state, request)
+    return is_ready and writers.covers(state, carrier, request)
 
 
 def add(state: ClusterState, request: Execution) -> None:
