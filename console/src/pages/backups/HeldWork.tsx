@@ -57,10 +57,12 @@ export function HeldWork() {
   if (!data?.items.length) return null;
   return (
     <Card title="On hold after a restore" flush>
-      <p className="card-body">
-        The cluster has no record of its work between <Time exact ms={data.gap_from_ms} /> and{" "}
-        <Time exact ms={data.gap_to_ms} />. These processes start nothing until you release them.
-      </p>
+      <div className="card-body">
+        <p>
+          The cluster has no record of its work between <Time exact ms={data.gap_from_ms} /> and{" "}
+          <Time exact ms={data.gap_to_ms} />. These processes start nothing until you release them.
+        </p>
+      </div>
       <DataTable
         label="Held processes"
         rows={data.items}
