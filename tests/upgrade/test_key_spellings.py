@@ -28,6 +28,7 @@ RECORDS = [
 FIXED = [
     *spelled_keys.KEYS.values(),
     "id & z",
+    '"<no>" & id & $string(z) & $lowercase("R&D <1") & "</no>"',
     "$string(z, true)",
     "$string($spread(z))",
     "$string(z.*)",
