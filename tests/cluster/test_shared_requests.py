@@ -312,7 +312,7 @@ async def test_webhooks_leave_the_same_table(lab, seed):
     together = await lab.send_all(posts("together", bodies))
     alone = await lab.send_all(posts("alone", bodies), callers=1)
     assert together == alone
-    assert {one.status for one in together} == {200, 502}
+    assert {one.status for one in together} == {200, 422, 502}
     assert await lab.rows("together") == await lab.rows("alone")
     assert any([await lab.was_shared(one.execution) for one in together[::3]])
 
