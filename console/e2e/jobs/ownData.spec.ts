@@ -115,11 +115,11 @@ test("a new table gets the types that the user has reviewed", async ({ page, use
     ["0107", "1234.5", 12, "2026-01-31", "2026-04-03", "Kew"],
     ["0300", "0.99", 7, "2026-02-01", "2026-04-05", "Ely"],
     ["0400", "5", 1000, null, null, null],
+    ["0600", "12345678901234567.89", 1, null, null, null],
   ]);
   expect(errorLines(cluster.folder)).toEqual([
     "file,row,column,reason,SKU,Unit Price,Stock,Valid From,Shipped,Note",
     expect.stringContaining(",0500,1.5,"),
-    expect.stringContaining("would lose digits"),
   ]);
 });
 
