@@ -12,7 +12,11 @@ function currentCode(key: string): string {
   return String(code).padStart(6, "0");
 }
 
-test("a user sets up an app and uses a recovery code", async ({ page, api, expectedErrors }) => {
+test("a user sets up an app, uses a recovery code and turns it off", async ({
+  page,
+  api,
+  expectedErrors,
+}) => {
   expectedErrors.push(/status of 401/);
   const [name, password] = [unique("user"), "plum kettle orbit nine"];
   await api("POST", "/users", { name, password, role: "viewer" });
@@ -31,14 +35,17 @@ test("a user sets up an app and uses a recovery code", async ({ page, api, expec
   const key = await page.getByRole("dialog").locator("code").innerText();
   await expectAccessible(page);
   await enter("Code", currentCode(key));
-  const [recoveryCode = ""] = (await page.locator("pre").innerText()).split("\n");
+  const [recoveryCode = "", secondCode = ""] = (await page.locator("pre").innerText()).split("\n");
   await page.getByRole("button", { name: "I have saved them" }).click();
 
   await page.getByRole("button", { name: "Sign out" }).click();
   await signIn();
   await enter("Code", recoveryCode);
   await expect(page.getByRole("button", { name: "Sign out" })).toBeVisible();
-  await api("DELETE", `/totp/${name}`);
-  await expect(page.getByLabel("Password")).toBeVisible();
+  await page.goto("/access?tab=totp");
+  await page.getByRole("button", { name: "Turn off" }).click();
+  await enter("Code", secondCode);
+  await expect(page.getByText("No second factor is set up")).toBeVisible();
   await api("DELETE", `/users/${name}`);
+  await expect(page.getByLabel("Password")).toBeVisible();
 });

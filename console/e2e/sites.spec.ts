@@ -273,11 +273,15 @@ test("an offline site is never reported as empty or as paused", async ({
   await page.goto("/processes/prod-depots/count-stock");
   await button(page, "Pause").click();
   await confirm(page, "Pause");
-  const results = page.getByRole("list", { name: "Result at each site" });
-  await expect(results).toContainText("plant-lyon: applied");
-  await expect(results).toContainText("depot-leeds: not applied");
-  await confirm(page, "Cancel");
+  await expect(
+    page.getByText("Applied at plant-lyon. The order waits for depot-leeds"),
+  ).toBeVisible();
   await expect(page.getByText("Paused at some sites")).toBeVisible();
+  await expect(row(page, "Pause process count-stock")).toContainText("Waiting");
+  await page.screenshot({ path: test.info().outputPath("waiting.png") });
+  await button(page, "Withdraw").click();
+  await confirm(page, "Withdraw");
+  await expect(row(page, "Pause process count-stock")).toHaveCount(0);
 
   await page.goto("/credentials?environment=prod-depots");
   await button(page, "Add credential").click();

@@ -49,7 +49,10 @@ async def hub(tmp_path_factory):
 
 
 @pytest.mark.parametrize("environment", ATTACHED)
-async def test_each_operation_that_misses_the_sites_refuses_or_names_them(hub, environment):
+async def test_each_operation_that_misses_the_sites_refuses_or_names_them(
+    hub, environment, tmp_path
+):
+    bodies = BODIES | {"SET_BACKUP_SETTINGS": {"to": str(tmp_path)}}
     names = {
         "environment": environment,
         "process": f"in-{environment}",
@@ -66,7 +69,7 @@ async def test_each_operation_that_misses_the_sites_refuses_or_names_them(hub, e
         assert "sites_not_covered" in schema["properties"], name
         if name in NEEDS_A_RESTORE:
             continue
-        body = BODIES.get(name, {}) if "requestBody" in described else None
+        body = bodies.get(name, {}) if "requestBody" in described else None
         path = f"/api/v1{route.template.format_map(names)}"
         response = await hub.request(route.method, path, json=body)
         if not response.is_success:

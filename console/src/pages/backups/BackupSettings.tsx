@@ -41,6 +41,9 @@ export function BackupSettings() {
                   Kept: `The last ${plural(keep, "backup")}`,
                 }}
               />
+              {Boolean(settings?.sites_not_covered?.length) && (
+                <p>These backups cover only the hub. Set up each site's own in its console.</p>
+              )}
               {source === "configuration" && (
                 <small>These settings are in the nodes' configuration, so change them there.</small>
               )}

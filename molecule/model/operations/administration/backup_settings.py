@@ -5,8 +5,10 @@ from typing import Annotated, Literal, NotRequired, TypedDict
 from pydantic import Field
 
 from molecule.model.operations.declaration.base import ActionOperation, ReadOperation
+from molecule.model.operations.declaration.coverage import HubOnly
 from molecule.model.operations.declaration.placement import Local
 from molecule.model.operations.declaration.routes import JsonBody, Route
+from molecule.model.responses.fanout import UncoveredSites
 from molecule.model.schemas.base_models import Shape
 from molecule.model.settings.backup_settings import RESERVED_FOLDER, BackupInterval, BackupsKept
 
@@ -36,6 +38,7 @@ class BackupSettingsShape(Shape):
     every_ms: int
     keep: int
     region: str | None
+    sites_not_covered: list[UncoveredSites] | None = None
 
 
 GET_BACKUP_SETTINGS = ReadOperation(
@@ -43,6 +46,7 @@ GET_BACKUP_SETTINGS = ReadOperation(
     permission="backup.configure",
     redact=False,
     runs=Local.GOVERNANCE,
+    at_sites=HubOnly("The backup location"),
     route=Route(
         "GET /cluster/backup/settings",
         "Get the location and the schedule of backups.",
@@ -56,6 +60,7 @@ SET_BACKUP_SETTINGS = ActionOperation(
     permission="backup.configure",
     redact=False,
     runs=Local.GOVERNANCE,
+    at_sites=HubOnly("The backup location"),
     route=Route(
         "PUT /cluster/backup/settings",
         "Set up backups, and start the first. The `backup` setting of a node takes precedence.",
