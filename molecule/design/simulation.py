@@ -47,6 +47,8 @@ _LIST_STEP_THREAD: Final = ThreadPoolExecutor(1, thread_name_prefix="design-list
 class PinnedTargets(MockTargets):
     """Mocked targets that remember the step that lacked a response, or assume an example for it."""
 
+    needs_inherited_keys = False
+
     def __init__(
         self, answers: Mapping[str, Any], answer_types: Mapping[str, FieldTypes], *, assume: bool
     ) -> None:
@@ -118,7 +120,13 @@ def prepare(
     cluster = InMemoryCluster(EXECUTION_ID, process.environment.name, at_ms=case.at_ms)
     world = Surroundings(targets, approvers, cluster, local)
     execution = SimulatedExecution(
-        process, case, limits, world=world, observer=observer, inspect=inspect
+        process,
+        case,
+        limits,
+        world=world,
+        observer=observer,
+        inspect=inspect,
+        inherits_keys=targets.needs_inherited_keys,
     )
     return Simulation(execution, targets, approvers)
 

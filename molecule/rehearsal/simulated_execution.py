@@ -146,6 +146,7 @@ class SimulatedExecution:
         observer: StepObserver | None = None,
         inspect: InspectInput | None = None,
         batch_rows: int | None = None,
+        inherits_keys: bool = False,
     ) -> None:
         # On batches, such an operation sends no request that a mock could respond to.
         mocks_list = batch_rows is not None and any(
@@ -161,6 +162,7 @@ class SimulatedExecution:
             _SETTLE_MS,
             batches=has_batches,
             batches_writes=False,
+            inherits_keys=inherits_keys,
         )
         if batch_rows is not None:
             limits = limits.model_copy(update={"batch_rows": batch_rows})

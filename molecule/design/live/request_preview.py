@@ -53,7 +53,9 @@ class Attempt:
         return f"{self.at_ms}.{self.name}.{digest.hexdigest()}"
 
 
-def describe(item: PerformRequest, connections: Sequence[Connection]) -> dict[str, Any]:
+def describe(
+    item: PerformRequest, connections: Sequence[Connection], *, has_record_key: bool
+) -> dict[str, Any]:
     """Return what would be sent, and where. Secrets appear as the names of their credentials."""
     body, connection = item.request.body, connections[0]
     view = {
@@ -63,7 +65,7 @@ def describe(item: PerformRequest, connections: Sequence[Connection]) -> dict[st
         "headers": {},
         "settings": {},
         "is_transaction": item.block is not None,
-        "has_key": _has_key(item.step),
+        "has_key": has_record_key or _has_ledger_key(item.step),
     }
     if item.block is not None:
         members = [one for one in step_roles.nested(item.step.members) if one.kind == "operation"]
@@ -84,10 +86,10 @@ def describe(item: PerformRequest, connections: Sequence[Connection]) -> dict[st
     return view | {"settings": _step_settings(item) | readable(rest)} | _content(body["content"])
 
 
-def _has_key(step: StepNode) -> bool:
-    """Return whether the cluster or the database remembers the records that a step has sent."""
+def _has_ledger_key(step: StepNode) -> bool:
+    """Return whether the database remembers the records that a step has sent."""
     has_ledger = "exactly_once" in step.spec.fields and step.config.boolean("exactly_once")
-    return step.once_per is not None or (has_ledger and step.effect_key is not None)
+    return has_ledger and step.effect_key is not None
 
 
 def _summary(step: StepNode) -> str:

@@ -76,12 +76,12 @@ class _LiveTargets(simulation.PinnedTargets):
         self.failed_response: dict[str, Any] | None = None
         self.write: PerformRequest | None = None
         self.records: dict[EffectKey, RecordKey] = {}
-        """The `once_per` keys of the chosen step's requests."""
+        """The record keys of the chosen step's requests."""
 
     @override
     def record_intent(self, intent: PlannedIntent) -> None:
         super().record_intent(intent)
-        if intent.step == self._chosen.path and self._chosen.once_per and intent.record:
+        if intent.step == self._chosen.path and intent.record:
             self.records[intent.effect_key] = intent.record
 
     async def perform(self, item: PerformRequest, call: CallContext) -> Reply | Failure:
@@ -126,14 +126,16 @@ class _Simulated:
     read_from: tuple[str, ...] = ()
     """The connections through which reads were performed."""
     record: RecordKey | None = None
-    """The `once_per` key of the write."""
+    """The key that the write declares with `once_per`, or inherits from `dedup`."""
 
     def record_view(self, attempt: Attempt) -> dict[str, Any]:
         """Return the key for the node, which checks and stores it."""
         if (key := self.record) is None:
             return {}
         digests = {"digest": key.digest.hex(), "request": key.request.hex()}
-        return {"record": {**digests, "keep_ms": key.keep_ms, "sender": f"draft-{attempt.name}"}}
+        heirs = {"step": key.step, "steps": list(key.steps), "source": key.source}
+        sender = f"draft-{attempt.name}"
+        return {"record": {**digests, **heirs, "keep_ms": key.keep_ms, "sender": sender}}
 
 
 async def run(task: TaskInput, connections: DraftConnections) -> dict[str, Any]:
@@ -145,9 +147,10 @@ async def run(task: TaskInput, connections: DraftConnections) -> dict[str, Any]:
     if (item := simulated.write) is None:
         return report
     used = [await connections.resolve(name) for name in item.step.connections]
+    request = request_preview.describe(item, used, has_record_key=simulated.record is not None)
     return report | {
         "state": "NEEDS_CONFIRMATION",
-        "request": connections.redact(request_preview.describe(item, used)),
+        "request": connections.redact(request),
         "confirmation": attempt.confirmation(item, used, task.files),
         **simulated.record_view(attempt),
     }
@@ -156,7 +159,7 @@ async def run(task: TaskInput, connections: DraftConnections) -> dict[str, Any]:
 async def send(task: TaskInput, connections: DraftConnections) -> dict[str, Any]:
     """Send the first request of a step that writes. Raises `InvalidInput` if it has changed.
 
-    If the node has not reserved the request's `once_per` key yet, return that key instead.
+    If the node has not reserved the key of the request's record yet, return that key instead.
     """
     confirmation, rolls_back = task.arguments["confirmation"], bool(task.arguments.get("roll_back"))
     attempt = Attempt.of(confirmation)
@@ -274,7 +277,12 @@ def _simulate_here(
     step, pages = _unit_of(step, draft.steps), task.arguments.get("pages")
     if pages and not is_read(step):
         raise InvalidInput(f"pages: {step.id} writes, so it has no pages to read")
+    inherited = draft.process.definition.progress.inherited.get(step.path)
+    tracker = draft.steps[inherited.tracker] if inherited else None
+    if tracker is not None and tracker.capabilities.compares_baseline:
+        return _Simulated({**_NOTHING, "state": "FAILED", "error": _needs_key(step, tracker)})
     targets = _LiveTargets(draft.case, step, connections, loop, pages)
+    targets.needs_inherited_keys = tracker is not None
     # A step inside a loop or a `try` block may be called again until that block completes.
     until = step.path.partition("/")[0]
 
@@ -311,7 +319,7 @@ def _simulate_here(
     read_from = {name: None for path in called for name in draft.steps[path].connections}
     if (write := targets.write) is None:
         return _Simulated(view, None, tuple(read_from))
-    record = targets.records[write.effect_key] if step.once_per else None
+    record = targets.records.get(write.effect_key)
     keyed = replace(write, effect_key=_key(write, attempt))
     return _Simulated(view, keyed, tuple(read_from), record)
 
@@ -319,6 +327,17 @@ def _simulate_here(
 def _key(item: PerformRequest, attempt: Attempt) -> EffectKey:
     """Return a key that no target has seen, unless the step computes its own."""
     return item.effect_key if item.step.effect_key else EffectKey(f"draft-{attempt.name}")
+
+
+def _needs_key(step: StepNode, diff: StepNode) -> Mapping[str, str]:
+    """Refuse a write whose key depends on the baseline, which only the deployed process has."""
+    message = (
+        f"nothing was sent, because a draft cannot know which change {diff.id} will find after "
+        "deployment, so the deployed process would send this record again: to send from a draft, "
+        "set `once_per` to a key that identifies one change, such as the record's ID together "
+        "with the time of its last change"
+    )
+    return {"code": "needs_key", "message": message, "step": step.path}
 
 
 def _why_not_reached(step: StepNode, outcome: Mapping[str, Any]) -> Mapping[str, str]:

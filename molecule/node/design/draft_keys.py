@@ -1,4 +1,4 @@
-"""Keep the `once_per` keys of drafts' real requests among those of the deployed processes.
+"""Keep the record keys of drafts' real requests among those of the deployed processes.
 
 Invariant: a key is stored as uncertain before its request is sent, so a lost outcome leaves the
 record in doubt and never free.
@@ -28,12 +28,17 @@ class DraftRecord:
     digest: bytes
     request: bytes
     keep_ms: int
+    step: str
+    """The name of a step that inherits its key. It and the next fields are as in `RecordKey`."""
+    steps: tuple[str, ...]
+    source: str
 
     @classmethod
     def of(cls, environment: str, process: str, view: Mapping[str, Any]) -> Self:
         """Read the `record` of a worker's result."""
         digest, request = bytes.fromhex(view["digest"]), bytes.fromhex(view["request"])
-        return cls(environment, process, view["sender"], digest, request, view["keep_ms"])
+        heirs = view["step"], tuple(view["steps"]), view["source"]
+        return cls(environment, process, view["sender"], digest, request, view["keep_ms"], *heirs)
 
 
 class DraftKeys:
@@ -44,7 +49,16 @@ class DraftKeys:
 
     def why_taken(self, record: DraftRecord) -> str:
         """Return why the record must not be sent, or an empty string."""
-        row = once_per_record.Record.find(self._state(), record.environment, record.digest, "").row
+        steps = [record.step]
+        if record.step:  # The deployed process may have sent the record under the step's old name.
+            heirs = once_per_record.Heirs(self._state(), record.environment, record.source)
+            steps += heirs.other_than(record.steps)
+        return next(filter(None, (self._why_taken_by(step, record) for step in steps)), "")
+
+    def _why_taken_by(self, step: str, record: DraftRecord) -> str:
+        row = once_per_record.Record.find(
+            self._state(), record.environment, record.digest, step
+        ).row
         if row.HasField("held"):
             return f"execution {row.held.execution} is sending this record, or is in doubt about it"
         if not row.HasField("last"):
@@ -75,11 +89,13 @@ class DraftKeys:
         state = self._state()
         records = ImportRecords(environment=record.environment, erasures_index=state.index)
         records.keys.add(
-            name=once_per_record.stored_name(state, record.digest),
+            name=once_per_record.stored_name(state, record.digest, record.step),
             execution=record.sender,
             process=record.process,
             request=record.request,
             expires_at_ms=state.time_ms + record.keep_ms,
+            source=record.source,
+            steps=record.steps,
             **outcome,
         )
         command = c.Command(version=1, import_records=records)

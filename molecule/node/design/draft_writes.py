@@ -145,7 +145,7 @@ class DraftWrites:
 def _take_record(
     call: ActionCall[design.TaskArguments], result: dict[str, Any]
 ) -> DraftRecord | None:
-    """Remove the record of a step with `once_per` from a worker's result."""
+    """Remove the record of a step that has a key from a worker's result."""
     view, arguments = result.pop("record", None), call.arguments
     if view is None:
         return None

@@ -427,6 +427,8 @@ class ImportedKey(_message.Message):
     EXPIRES_AT_MS_FIELD_NUMBER: _builtins.int
     MUST_BE_FREE_FIELD_NUMBER: _builtins.int
     IS_REFUSED_FIELD_NUMBER: _builtins.int
+    SOURCE_FIELD_NUMBER: _builtins.int
+    STEPS_FIELD_NUMBER: _builtins.int
     name: _builtins.bytes
     execution: _builtins.str
     process: _builtins.str
@@ -438,6 +440,10 @@ class ImportedKey(_message.Message):
     """A draft is about to send the record, unless the key is known."""
     is_refused: _builtins.bool
     """The draft's request has had no effect, which frees the key again."""
+    source: _builtins.str
+    """As in `RecordKey`, if the draft's step inherits its key."""
+    @_builtins.property
+    def steps(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]: ...
     def __init__(
         self,
         *,
@@ -450,10 +456,12 @@ class ImportedKey(_message.Message):
         expires_at_ms: _builtins.int = ...,
         must_be_free: _builtins.bool = ...,
         is_refused: _builtins.bool = ...,
+        source: _builtins.str = ...,
+        steps: _abc.Iterable[_builtins.str] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["execution", b"execution", "expires_at_ms", b"expires_at_ms", "is_refused", b"is_refused", "is_uncertain", b"is_uncertain", "must_be_free", b"must_be_free", "name", b"name", "process", b"process", "request", b"request", "result", b"result"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["execution", b"execution", "expires_at_ms", b"expires_at_ms", "is_refused", b"is_refused", "is_uncertain", b"is_uncertain", "must_be_free", b"must_be_free", "name", b"name", "process", b"process", "request", b"request", "result", b"result", "source", b"source", "steps", b"steps"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -4,6 +4,7 @@ Invariant: at most one effect holds a key, and a key is granted again only if it
 not to have happened, was undone, has expired, or an operator asks for a repeat.
 """
 
+from collections.abc import Sequence
 from typing import Final
 
 from molecule.cluster.rules import replay_table
@@ -106,6 +107,24 @@ class Record:
         )
 
 
+class Heirs:
+    """The names of the steps that have inherited keys from one source."""
+
+    def __init__(self, state: ClusterState, environment: str, source: str) -> None:
+        self._state, self._name = state, state.keyed.digest(f"{environment}\0{source}".encode())
+        self.known = (state.keyed.get(_NAMES, self._name) or b"").decode().split()
+
+    def other_than(self, steps: Sequence[str]) -> list[str]:
+        """Return the latest names that a version with these steps lacks."""
+        return [step for step in self.known if step not in steps][-_FORMER_STEPS_MAX:]
+
+    def register(self, steps: Sequence[str]) -> None:
+        """Store the steps of a version, so that a later version notices a renamed one."""
+        self._state.keyed.put(
+            _NAMES, self._name, " ".join([*self.other_than(steps), *steps]).encode()
+        )
+
+
 def stored_name(state: ClusterState, digest: bytes, step: str = "") -> bytes:
     """Return the name of a key's row. Only an inherited key has a step."""
     return state.keyed.digest(f"{step}\0".encode() + digest)
@@ -200,12 +219,10 @@ def _judge_by_other_steps(
 
 def _former_steps(state: ClusterState, environment: str, key: wire.RecordKey) -> list[str]:
     """Register the steps of a key's source, and return those that this version lacks."""
-    name = state.keyed.digest(f"{environment}\0{key.source}".encode())
-    known = (state.keyed.get(_NAMES, name) or b"").decode().split()
-    former = [step for step in known if step not in key.steps][-_FORMER_STEPS_MAX:]
-    if key.step not in known:
-        state.keyed.put(_NAMES, name, " ".join([*former, *key.steps]).encode())
-    return former
+    heirs = Heirs(state, environment, key.source)
+    if key.step not in heirs.known:
+        heirs.register(key.steps)
+    return heirs.other_than(key.steps)
 
 
 def _may_repeat(state: ClusterState, execution: Execution, last: RecordEffect) -> bool:
@@ -282,6 +299,8 @@ def on_imported(state: ClusterState, environment: str, key: ImportedKey) -> None
     is_known = row.HasField("last") and (key.is_uncertain or not row.last.is_uncertain)
     if is_known or key.expires_at_ms <= state.time_ms:
         return
+    if key.steps:
+        Heirs(state, environment, key.source).register(key.steps)
     row.expires_at_ms = clamp_instant(key.expires_at_ms)
     row.last.CopyFrom(
         RecordEffect(

@@ -9,6 +9,7 @@ import pytest
 
 from molecule.engine.operations import record_keys
 from molecule.model.codec import payload
+from molecule.model.encoding.key_sets import digest
 from molecule.model.schemas.design.live_results import StepRun
 from molecule.wire.v1 import commands_pb2 as c
 from tests.adapters.node.design import test_live_steps
@@ -38,13 +39,16 @@ def payment(shop, number, path="pay"):
     return draft(shop.files, PAY, documents=[{"id": number, "path": path}])
 
 
-async def verdict_for_execution(api, number):
+def declared(number):
+    return c.RecordKey(digest=record_keys.declared_digest("payment", [str(number)]), keep_ms=1_000)
+
+
+async def verdict_for_execution(api, key):
     """Return what the cluster tells a deployed process that is about to pay a record."""
     await api.node.deploy("deployed")
     activation = c.ActivateVersion(environment="dev", process="deployed", version="v1")
     await api.node.commit_command(activate_version=activation)
     token = await api.node.start("run", process="deployed", environment="dev")
-    key = c.RecordKey(digest=record_keys.declared_digest("payment", [str(number)]), keep_ms=1_000)
     intent = c.Intent(effect_key="run/it/0", effect="once", record=key)
     outcome = await api.node.commit_command(
         record_intents=c.RecordIntents(execution="run", token=token, intents=[intent])
@@ -64,7 +68,7 @@ async def test_a_record_is_sent_once_by_drafts_and_executions(api, shop):
     assert [one["state"] for one in (sent, *refused)] == ["DONE", "ALREADY_SENT", "ALREADY_SENT"]
     assert len(shop.seen) == 1
     assert (await run_step(api, payment(shop, 2)))["request"]["has_key"]
-    verdict, result = await verdict_for_execution(api, 1)
+    verdict, result = await verdict_for_execution(api, declared(1))
     assert verdict in ("sent", "differs")
     assert payload.decode_entry(result.encode())["value"][0]["path"] == "/v1/pay"
     assert test_live_steps.SECRET not in result
@@ -77,7 +81,7 @@ async def test_a_record_without_an_outcome_stays_in_doubt(api, shop):
     assert (await send(api, body, await run_step(api, body)))["state"] == "IN_DOUBT"
 
     assert "may have sent" in (await run_step(api, body))["error"]["message"]
-    assert (await verdict_for_execution(api, 1))[0] == "in_doubt"
+    assert (await verdict_for_execution(api, declared(1)))[0] == "in_doubt"
 
 
 async def test_a_refused_record_can_be_sent_again(api, shop):
@@ -86,6 +90,46 @@ async def test_a_refused_record_can_be_sent_again(api, shop):
 
     assert (await send(api, bad, await run_step(api, bad)))["state"] == "FAILED"
     assert (await send(api, good, await run_step(api, good)))["state"] == "DONE"
+
+
+DEDUP = "{id: new, type: dedup, key: id}"
+POST = "{id: %s, type: http.request, connection: shop, method: POST, path: /pay}"
+
+
+@pytest.mark.parametrize("deployed_name", ["it", "renamed"])
+async def test_a_key_from_dedup_is_shared_with_executions(api, shop, deployed_name):
+    await create(api)
+    body = draft(shop.files, DEDUP, POST % "it")
+    preview = await run_step(api, body)
+
+    assert preview["request"]["has_key"]
+    assert (await send(api, body, preview))["state"] == "DONE"
+
+    renamed = draft(shop.files, DEDUP, POST % deployed_name) | {"step": deployed_name}
+    assert (await api("POST draft-runs/step", renamed))["state"] == "ALREADY_SENT"
+    other = draft(shop.files, DEDUP, POST % "it", documents=[{"id": 2}])
+    assert (await run_step(api, other))["state"] == "NEEDS_CONFIRMATION"
+    assert len(shop.seen) == 1
+    key = c.RecordKey(
+        digest=digest(f"default\0{digest(b'1').hex()}".encode()),
+        keep_ms=1_000,
+        step=deployed_name,
+        steps=[deployed_name],
+        source="default",
+    )
+    assert (await verdict_for_execution(api, key))[0] in ("differs", "may_repeat")
+
+
+async def test_a_change_from_diff_is_sent_only_with_a_key_of_its_own(api, shop):
+    await create(api)
+    diff = "{id: changes, type: diff, by: id}"
+    keyed = POST % "it, once_per: {payment: key}"
+
+    refused = await run_step(api, draft(shop.files, diff, POST % "it"))
+
+    assert (refused["error"]["code"], refused["confirmation"]) == ("needs_key", None)
+    assert (await run_step(api, draft(shop.files, diff, keyed)))["request"]["has_key"]
+    assert not shop.seen
 
 
 @asynccontextmanager

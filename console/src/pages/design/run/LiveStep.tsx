@@ -1,6 +1,7 @@
 /** Run a step for real, and show what happened. */
 
 import { Zap } from "lucide-react";
+import { inFormWords } from "@/designer/forms/advice";
 import { Prose } from "@/designer/forms/Hint";
 import { withheldHint, withholds } from "@/designer/site/withheld";
 import { WithheldValues } from "@/designer/site/WithheldValues";
@@ -49,7 +50,7 @@ function Failure({ runner, run: { step, result } }: Props & { run: LiveRun }) {
       </Notice>
     );
   }
-  if (state === "ALREADY_SENT") {
+  if (state === "ALREADY_SENT" || error.code === "needs_key") {
     const proceed = (
       <Button small onClick={() => runner.assume(runner.live.variables?.until)}>
         Continue without sending
@@ -57,7 +58,7 @@ function Failure({ runner, run: { step, result } }: Props & { run: LiveRun }) {
     );
     return (
       <Notice title={`${step} sends each record only once`} action={proceed}>
-        {capitalize(error.message)}.
+        {capitalize(inFormWords(error.message))}.
       </Notice>
     );
   }
