@@ -141,6 +141,10 @@ async def test_payments_outlast_a_changed_password_and_a_gateway_error(own_clust
 
         password = "second-password"
         refused = await submit_and_probe("b")
+        why = await cluster.read(f"executions/{refused}/why", fresh="true")
+        assert "unreachable" not in json.dumps([why, await cluster.read("attention")])
+        assert "the target rejected the credential" in json.dumps(why["answers"])
+        assert (why["next_step"]["kind"], (await gate())["unreachable_from"]) == ("credential", [])
         await set_password()
         await cluster.all_completed([refused], within_s=120)
 

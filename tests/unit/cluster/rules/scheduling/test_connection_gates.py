@@ -409,6 +409,15 @@ def test_the_automatic_breaker_backs_off_and_is_failing_until_a_probe_succeeds()
     assert state_checks.violations(replica.state) == []
 
 
+def test_why_does_not_guess_the_cause_of_an_outage() -> None:
+    replica = a_replica(wire.GatePolicy(connection="crm"))
+    replica.start("e1", version="v2")
+    report_outage(replica, "e1")  # A rejected credential is reported like a lost connection.
+    hold(replica, "e1")
+    opened, _ = wait_causes.gate_causes(replica.state, "e1")
+    assert opened.text.startswith("crm keeps failing or refusing calls, so")
+
+
 def test_an_automatic_breaker_without_waiting_work_raises_no_alert() -> None:
     replica = a_replica(wire.GatePolicy(connection="crm"))
     report_outage(replica, "e1")
