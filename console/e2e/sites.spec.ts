@@ -45,6 +45,7 @@ test("a hub lists its sites, and an admin adds, labels and removes one", async (
   await page.getByLabel("Labels").fill("tier=1");
   await confirm(page, "Add");
   await expect(page.getByLabel("Command")).toContainText(/^molecule site connect \S{40}/);
+  await page.getByLabel("Command").press("Escape");
   await page.getByLabel("Policy").selectOption("operate");
   await expect(page.getByLabel("Command")).toContainText(/ --policy operate$/);
   await confirm(page, "Done");

@@ -90,7 +90,7 @@ function CommandDialog({ issued, onClose }: { issued: Issued; onClose: () => voi
       () => toast("The browser did not allow copying. Select the command instead.", "danger"),
     );
   return (
-    <Dialog title={`Connect ${issued.site}`} onClose={onClose}>
+    <Dialog title={`Connect ${issued.site}`} isPersistent onClose={onClose}>
       <p>
         Run this with the site's own CLI context. The site needs outbound access to{" "}
         <code>{formatList(issued.addresses)}</code>, and no inbound port.

@@ -49,6 +49,7 @@ export function TestSitesButton(props: { environment: string; connections: reado
         <Dialog
           title={`Test of ${only ?? "a connection"} at every site`}
           size="wide"
+          isUnsaved={false}
           onClose={() => setOpen(false)}
         >
           {!only && (
