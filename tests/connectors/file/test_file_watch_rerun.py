@@ -94,6 +94,19 @@ async def test_each_change_of_a_snapshot_runs_across_restarts(tmp_path, per, sen
     assert all(name.startswith("done/") for name in names(tmp_path))
 
 
+@pytest.mark.parametrize(
+    ("fields", "ran", "folder"),
+    [({}, "99", "done"), ({"if_duplicate": "set_aside"}, "9", "failed")],
+)
+async def test_a_file_is_no_resend_once_it_is_read_differently(tmp_path, fields, ran, folder):
+    cluster = Cluster(finished=True)
+    for number, layout in enumerate(["{}", "{kinds: {price: text}}", "{kinds: {price: text}}"]):
+        deliver(tmp_path / f"flights-{number}.csv", 9)
+        await live(tmp_path, cluster, a_trigger(layout=layout, **fields))
+    assert prices(cluster) == ran
+    assert f"{folder}/flights-1.csv" in names(tmp_path)
+
+
 @pytest.mark.parametrize(("sent", "ran"), SEQUENCES)
 async def test_a_backlog_of_snapshots_ends_with_its_last_file(tmp_path, sent, ran):
     for number, price in enumerate(sent):

@@ -12,6 +12,7 @@ deleted (settled) only after the move.
 import asyncio
 import fnmatch
 import hashlib
+import json
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Iterator, Mapping
 from concurrent.futures import Executor
@@ -242,6 +243,9 @@ class FileTrigger(CoreCapabilities, ABC):
         self.row_options = records.ReadOptions(
             self._format, layout=self._layout, schema=self._schema
         )
+        reader = [self._format, self._charset, self._compression, config.anything("layout")]
+        encoded = json.dumps(reader, default=str).encode()
+        self._reader = hashlib.blake2b(encoded, digest_size=8).hexdigest()
         self._per_document = config.text("per") == "document"
         self._if_duplicate = config.text("if_duplicate")
         self._if_same_name = config.optional_text("if_same_name")
@@ -368,7 +372,7 @@ class FileTrigger(CoreCapabilities, ABC):
         folder = self.folder(context.client)
         markers = Markers(folder, context.environment, context.process)
         keys = [key for key in await markers.load(listing) if key != MARKER_KEY]
-        moved = MovedFiles(markers)
+        moved = MovedFiles(markers, self._reader)
         await moved.load()
         archiver = Archiver(folder, markers, moved, self._after["failed"], report_unread)
         readings = Readings(markers, moved)

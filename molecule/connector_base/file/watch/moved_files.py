@@ -16,6 +16,8 @@ from molecule.connector_base.file.watch.markers import Markers
 
 MARKER_KEY: Final = "moved"
 FILES_MAX: Final = 1_000
+_READER_KEY: Final = "reader"
+"""Stored among the key prefixes, because the previous release refuses a marker with more parts."""
 _CHECK_MS_MIN: Final = 1_000
 _CHECK_MS_MAX: Final = 3_600_000
 _AGE_PER_INTERVAL: Final = 4
@@ -47,8 +49,9 @@ class MovedFile(NamedTuple):
 class MovedFiles:
     """The latest moved files of one process, and the facts that tell a resend from a new file."""
 
-    def __init__(self, markers: Markers) -> None:
-        self._markers = markers
+    def __init__(self, markers: Markers, reader: str) -> None:
+        """`reader` identifies the settings with which files are parsed."""
+        self._markers, self._reader = markers, reader
         self._files: dict[int, MovedFile] = {}
         self._serials = count()
         self._checks: list[tuple[int, int]] = []
@@ -68,6 +71,8 @@ class MovedFiles:
         with suppress(ValueError, TypeError, FileNotFoundError):
             stored = json.loads(await self._markers.read(MARKER_KEY))
             self.latest, self.key_prefixes, self.resent, files = stored
+            if dict(self.key_prefixes).get(_READER_KEY, self._reader) != self._reader:
+                self.latest = ""  # The same content now has other records.
             for fields in files:
                 self._append(MovedFile(*fields))
 
@@ -75,7 +80,8 @@ class MovedFiles:
         """Write the marker. Raises `OSError`."""
         self.key_prefixes = dict(list(self.key_prefixes.items())[-FILES_MAX:])
         del self.resent[:-FILES_MAX]
-        stored = (self.latest, self.key_prefixes, self.resent, list(self._files.values()))
+        prefixes = self.key_prefixes | {_READER_KEY: self._reader}
+        stored = (self.latest, prefixes, self.resent, list(self._files.values()))
         await self._markers.write(MARKER_KEY, json.dumps(stored, separators=(",", ":")).encode())
 
     def add(self, file: MovedFile) -> None:
