@@ -101,7 +101,7 @@ test("a repair clears only the failures that it showed", async ({ page, open, ap
   await expect(action).toContainText("1 of 1 failed again");
   await page.goto(`/failures?environment=staging&process=fulfil-order&since=${since}`);
   await expect(
-    page.getByText(/No failures to repair|This list is incomplete/).or(page.getByRole("table")),
+    page.getByText(/No failed executions|This list is incomplete/).or(page.getByRole("table")),
   ).toBeVisible();
   await expect(group).toHaveCount(0);
 

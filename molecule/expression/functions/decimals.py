@@ -11,7 +11,8 @@ from functools import partial
 from typing import Any, Final
 
 from molecule.expression import number_pictures
-from molecule.expression.custom_function import function_error, reject_argument
+from molecule.expression.custom_function import function_error, preview, reject_argument
+from molecule.expression.errors import ExpressionError
 from molecule.expression.evaluator.arithmetic import (
     EXACT,
     Number,
@@ -23,7 +24,14 @@ from molecule.expression.evaluator.budget import current
 from molecule.expression.evaluator.comparisons import equal
 from molecule.expression.evaluator.procedures import apply
 from molecule.expression.evaluator.results import plain
-from molecule.expression.evaluator.values import Procedure, is_empty, list_of, tagger
+from molecule.expression.evaluator.values import (
+    KINDS,
+    NUMERIC,
+    Procedure,
+    is_empty,
+    list_of,
+    tagger,
+)
 from molecule.expression.functions.declaration import added
 from molecule.model.types.field_types import CALCULATED
 
@@ -91,15 +99,17 @@ def _format(number: Number, picture: str, options: Any = None) -> str:
     return form.format(Decimal(number), style)
 
 
-def _parse(text: str, picture: str, options: Any = None) -> Any:
+def _parse(text: Any, picture: str, options: Any = None) -> Any:
     form, style = _format_of("parse_decimal", picture, options)
+    # A reader may have converted the text already. The point of a number never groups digits.
+    if KINDS[type(text)] in NUMERIC and (parsed := to_number(text)) is not None:
+        return _written("parse_decimal", parsed)
     if len(text) > 2 * current().limits.expression_digits_max + len(picture):
         raise too_many_digits("$parse_decimal: ")
     if (number := form.parse(text, style)) is None:
-        expected = f"a string in the format {picture}"
-        if style.decimal != "." or style.grouping != ",":
-            expected += f", such as {form.format(Decimal('1234.5'), style)}"
-        reject_argument("parse_decimal", 1, expected, text)
+        example = form.format(Decimal("1234.5"), style)
+        message = f"{preview(text)} is not a number such as {example}, in the format {picture}"
+        raise ExpressionError(message, code="number_format")
     return _written("parse_decimal", number)
 
 
@@ -129,6 +139,6 @@ FUNCTIONS: Final = (
     _of_numbers("div", "<nnn>", _divide),
     _of_numbers("round_half_up", "<nn>", _round_half_up),
     added("format_decimal", "<nso?>", _format, check=number_pictures.check_call),
-    added("parse_decimal", "<sso?>", _parse, check=number_pictures.check_call, gives_type=True),
+    added("parse_decimal", "<(sn)so?>", _parse, check=number_pictures.check_call, gives_type=True),
     added("running_total", "<xf?f?>", _running_total, gives_type=True),
 )

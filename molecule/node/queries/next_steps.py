@@ -88,6 +88,9 @@ class NextSteps:
         details = error_details.of_dead_letter(row.inline or b"", row.error_code)
         step = dead_letter_origin.decode_origin(row.step).failed_at
         failure = FailedStep(row.environment, row.process, step, row.error_code, details)
+        is_unread = (row.step, row.error_code) == ("trigger", "bad_record")
+        if is_unread and row.inline and not error_details.has_line(row.inline):
+            return next_steps.for_refused_input(failure)
         return await self._derive(failure, version="")
 
     async def first_dead_letter(self, execution: str) -> DeadLetterRow | None:

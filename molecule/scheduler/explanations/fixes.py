@@ -177,6 +177,9 @@ EXPRESSION_FIXES: Final[Mapping[str, str]] = {
         "A function in {step} got a list with the wrong kind of items. Convert each item, as in "
         'lines.id.$string($), and leave out empty strings with LIST[$ != ""].'
     ),
+    "number_format": (
+        "Correct the value. If it is right, choose its format in the Number conversion of {step}."
+    ),
     "T1003": "A key of an object in {step} is no string. Put a fixed key in double quotes.",
     "D1001": "A calculation in {step} has no finite result. Test the divisor for 0 first.",
 }

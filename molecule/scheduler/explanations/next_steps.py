@@ -96,6 +96,16 @@ def for_doubt(failure: FailedStep, *, has_verify: bool) -> NextStep:
     return _at_step(failure, "step", f"{_sentence(reason)} {text}" if reason else text)
 
 
+def for_refused_input(failure: FailedStep) -> NextStep:
+    """Return what to do about a file or a message of which a trigger has kept no row."""
+    text = (
+        "The trigger has refused this input, so a repair cannot run it. Correct the input or the "
+        "trigger's settings, and deliver the input again. For a file, move it from the folder for "
+        "failed files back to the watched folder. Then discard this dead letter."
+    )
+    return _at_step(failure, "step", text) | {"location": failure.details.get("place", "")}
+
+
 def next_step(failure: FailedStep) -> NextStep:
     """Return what to do about a failure, and the console page on which to do it."""
     record = failure.details.get(RECORD_NAME)

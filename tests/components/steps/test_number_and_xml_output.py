@@ -73,6 +73,14 @@ def test_only_strict_parsing_checks_the_first_group(text, options, parsed):
     assert evaluate(source, t=text, o={"decimal": ",", **options}) == parsed
 
 
+@pytest.mark.parametrize(
+    ("value", "parsed"),
+    [("1234.5", "1234.5"), ("7", "7"), ('$decimal("1.125")', "1.125"), ('"1.125"', "1125")],
+)
+def test_only_text_is_parsed_and_a_number_keeps_its_value(value, parsed):
+    assert evaluate(f'$parse_decimal({value}, "#,##0.#", o)', o={"decimal": ","}) == parsed
+
+
 @pytest.mark.parametrize("count", [0, 1, 4])
 def test_the_running_total_of_a_list_restarts_with_its_key(count):
     source = "$running_total(lines, function($l) { $l.n }, function($l) { $l.k })"

@@ -125,6 +125,7 @@ def test_a_429_leads_to_the_command_that_limits_the_rate():
         ("sum(1)", "with $"),
         ("$uppercase(1)", "$string"),
         ("$sum([text])", "each item"),
+        ('$parse_decimal(text, "0")', "Correct the value"),
         ("{1: 2}", "double quotes"),
     ],
 )

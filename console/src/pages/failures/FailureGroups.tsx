@@ -100,7 +100,7 @@ export function FailureGroups() {
                 },
               ]}
               empty={
-                <EmptyList route="/failures" icon={CircleCheck} title="No failures to repair">
+                <EmptyList route="/failures" icon={CircleCheck} title="No failed executions">
                   Executions that fail in the same step with the same error code are grouped here,
                   so that you can fix the cause and repair them together. A failure leaves this list
                   once it is repaired.

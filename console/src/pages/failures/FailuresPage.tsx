@@ -2,7 +2,7 @@ import { useRead } from "@/api/queries";
 import { useCan } from "@/app/session";
 import { PARKED } from "@/pages/executions/execution";
 import { useScope } from "@/pages/executions/filters";
-import { Badge, Page, Tabs, useUrlState } from "@/ui";
+import { Badge, Button, Notice, Page, Tabs, useUrlState } from "@/ui";
 import { BulkActions } from "./BulkActions";
 import { DeadLetters } from "./DeadLetters";
 import { FailureGroups } from "./FailureGroups";
@@ -30,8 +30,32 @@ export default function FailuresPage() {
     { query: { ...query, state: "open" } },
     { enabled: listsDeadLetters },
   );
+  const pointTo = (id: string, page: { items: unknown[] } | undefined, text: string) =>
+    !!page?.items.length && (
+      <Notice
+        tone="warning"
+        action={
+          <Button small onClick={() => setTab(id)}>
+            Show them
+          </Button>
+        }
+      >
+        {text}
+      </Notice>
+    );
+  const failures = (
+    <>
+      {pointTo("in-doubt", parked.data, "Executions are in doubt or parked, and need a decision.")}
+      {pointTo(
+        "dead-letters",
+        open.data,
+        "Records were set aside as dead letters, and need a correction.",
+      )}
+      <FailureGroups />
+    </>
+  );
   const tabs = [
-    { id: "failures", label: "Failed executions", content: <FailureGroups /> },
+    { id: "failures", label: "Failed executions", content: failures },
     {
       id: "in-doubt",
       label: counted("In doubt and parked", parked.data),

@@ -12,6 +12,13 @@ export function isOfTrigger(deadLetter: { environment: string; execution: string
   return deadLetter.execution.startsWith(`${deadLetter.environment}/`);
 }
 
+/** Return whether a trigger has refused a file or a message without keeping a row of it. */
+export function isWholeInput(deadLetter: Schema<"DeadLetter">): boolean {
+  return (
+    isUnread(deadLetter) && isOfTrigger(deadLetter) && deadLetter.documents?.[0]?.value == null
+  );
+}
+
 /** Return an unreadable row as its file has it, unless that is no text. */
 export function lineOf(deadLetter: Stored): string | undefined {
   if (!isUnread(deadLetter)) return undefined;

@@ -80,6 +80,12 @@ def of_dead_letter(content: bytes, code: str) -> Details:
     return with_origin(last.get(FIELD, {}), last, is_bad_record=code == "bad_record")
 
 
+def has_line(content: bytes) -> bool:
+    """Return whether a trigger's dead letter holds a row of a file, and not a whole input."""
+    documents = lossless_json.loads_stored(content)
+    return any("line" in (one.get("properties") or {}).get("trigger", ()) for one in documents)
+
+
 def with_origin(
     details: Details, document: Mapping[str, Any], *, is_bad_record: bool = False
 ) -> Details:

@@ -73,6 +73,12 @@ class BulkItems:
         except MoleculeError as error:
             if error.retryable or error.facts.get("field") == "skip":
                 raise
+            if error.facts.get("must_be_delivered"):
+                line = (
+                    "that a repair cannot run, because the trigger has refused the file or "
+                    "message; correct it or the trigger, and deliver it again"
+                )
+                return line, line
             # The message may quote a document, which the caller need not be able to read.
             command = "deadletter show" if dead_letter_resolution.is_id(name) else "why"
             line = (

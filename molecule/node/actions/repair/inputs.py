@@ -52,7 +52,8 @@ def _as_trigger_input(name: str, row: DeadLetterRow, content: bytes) -> bytes:
         raise WrongState(
             f"dead letter {name} never reached a process, so it cannot be redriven "
             f"({row.error}). Fix the record at its source or the trigger's settings, deliver "
-            "the file or message again, then discard the dead letter"
+            "the file or message again, then discard the dead letter",
+            must_be_delivered=True,
         )
     own = documents[0].properties
     kept = {name: own[name] for name in (TRIGGER_PROPERTY, CELLS_PROPERTY) if name in own}

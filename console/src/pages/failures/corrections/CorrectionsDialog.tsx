@@ -12,7 +12,7 @@ import { ErrorText } from "../Advice";
 import { Consents } from "../Consents";
 import type { Consent } from "../Consents";
 import { RefusalAdvice } from "../RefusalAdvice";
-import { cellsOf, lineOf } from "../unreadRows";
+import { cellsOf, isWholeInput, lineOf } from "../unreadRows";
 import styles from "./corrections.module.css";
 import { planRedrive, redrive } from "./redrives";
 import type { Outcome } from "./redrives";
@@ -146,7 +146,13 @@ function Status({ row, outcome }: { row: Row; outcome: Outcome | undefined }) {
         <ErrorText text={row.deadLetter.error} />
       </small>
       {cellsOf(row.deadLetter) && <code className={styles.line}>{lineOf(row.deadLetter)}</code>}
-      {!row.fields.length && <p>This record has no fields. Enter it with Inspect.</p>}
+      {!row.fields.length && (
+        <p>
+          {isWholeInput(row.deadLetter)
+            ? "The trigger has refused this input, so it has no row to correct. Fix the input or the trigger, deliver it again, and then discard this dead letter."
+            : "This record has no fields. Enter it with Inspect."}
+        </p>
+      )}
       <p role="status">
         <strong>
           {outcome?.execution ? (

@@ -292,6 +292,8 @@ async def test_a_corrected_line_of_a_watched_file_starts_its_process(node: OneNo
         group.bad_records.add(step="trigger", error_code="bad_record", payload=content)
     await node.commit_command(record_group=group)
     line, whole_file = (f"{state.index}.{number}" for number in range(2))
+    advice = [(await gateway.read("deadletter", one))["next_step"] for one in (line, whole_file)]
+    assert ["deliver the input again" in one["text"] for one in advice] == [False, True]
     with pytest.raises(WrongState, match="never reached a process"):
         await gateway.act("redrive", whole_file, document={"n": 7})
     with pytest.raises(WrongState, match="with the corrected record"):
