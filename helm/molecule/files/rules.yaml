@@ -1074,7 +1074,7 @@ groups:
     annotations:
       summary: '{{ $labels.process }} in {{ $labels.environment }} left out a changed request for a record
         that it had sent.'
-      first: Search the leader's log for `request_differs`, and correct that record in the target.
+      first: Open the executions from that time, which name the record, and correct it in the target.
       runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
         }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/RequestDiffers.md'
   - alert: SourceFieldMissing

@@ -48,8 +48,9 @@ def _candidates(
     run: Run, node: StepNode, document: Document
 ) -> Iterator[Mapping[str, business_keys.Key]]:
     definition = run.process.definition
-    if definition.options.track:
-        yield definition.options.track.items
+    tracked = definition.options.track.items if definition.options.track else {}
+    # A key that does not read the document, such as the day, is the same for all records.
+    yield {name: key for name, key in tracked.items() if not key.is_constant}
     if node.once_per is not None:
         yield {node.once_per.name: node.once_per.key}
     yield {name: name for name in node.writes.key}
@@ -57,6 +58,7 @@ def _candidates(
         yield {"key": "key"}
     # A step without a key, such as a POST, has the record that the other steps name.
     yield from _keys_of_steps((node, *reversed(list(definition.all_steps()))))
+    yield tracked
 
 
 def _keys_of_steps(steps: Iterable[StepNode]) -> Iterator[Mapping[str, str]]:

@@ -881,7 +881,7 @@ _TICKETS: Final = (
             fold=Aggregation.LEAST,
         ),
         "{process} in {environment} left out a changed request for a record that it had sent.",
-        "Search the leader's log for `request_differs`, and correct that record in the target.",
+        "Open the executions from that time, which name the record, and correct it in the target.",
     ),
     Alert(
         "SourceFieldMissing",

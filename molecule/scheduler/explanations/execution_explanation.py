@@ -436,6 +436,7 @@ def _explain_completion(
             f"`molecule execution timeline {view['id']}`"
         )
     if step := next((one for one in steps if DIFFERS_IN_TIMELINE in one.get("detail", "")), None):
+        facts = {**facts, "detail": step["detail"]}
         text += (
             f"; warning: step {step['step']} left out a request that differs from the one that "
             f"was sent for its record: `molecule execution timeline {view['id']}`"

@@ -1,7 +1,7 @@
 import { BellOff, Check } from "lucide-react";
 import { useState } from "react";
 import { request } from "@/api/client";
-import { ActionButton, Badge, Select, Time } from "@/ui";
+import { ActionButton, Badge, LinkButton, Select, Time } from "@/ui";
 import { alertStatus, describeLabels } from "./alerts";
 import type { Alert } from "./alerts";
 
@@ -12,6 +12,13 @@ const DURATIONS = [
   { value: "24", label: "1 day" },
   { value: "168", label: "1 week" },
 ];
+
+/** The list in which an alert about a process is examined, up to the query that selects it. */
+const EXECUTIONS = { label: "Show executions", path: "/executions?" };
+const PLACES: Record<string, typeof EXECUTIONS | undefined> = {
+  ExecutionFailed: { label: "Show failures", path: "/failures?" },
+  DeadLettersGrowing: { label: "Show dead letters", path: "/failures?tab=dead-letters&" },
+};
 
 export function SeverityBadge({ severity }: { severity: string }) {
   return severity === "page" ? (
@@ -24,6 +31,7 @@ export function SeverityBadge({ severity }: { severity: string }) {
 export function AlertCard({ alert }: { alert: Alert }) {
   const { name, labels, acknowledged } = alert;
   const { environment } = labels;
+  const place = PLACES[name] ?? EXECUTIONS;
   return (
     <article className="card card-body" aria-label={name}>
       <div className="row spread">
@@ -36,6 +44,14 @@ export function AlertCard({ alert }: { alert: Alert }) {
           </small>
         </div>
         <div className="row">
+          {environment && labels.process && (
+            <LinkButton
+              small
+              href={`${place.path}${new URLSearchParams({ environment, process: labels.process })}`}
+            >
+              {place.label}
+            </LinkButton>
+          )}
           {!acknowledged && (
             <ActionButton
               small

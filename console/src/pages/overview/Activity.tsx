@@ -75,9 +75,9 @@ function Figures({ activity, period }: FiguresProps) {
         href="/executions"
       />
       <Stat
-        label="Success rate"
+        label="Ran to the end"
         value={rate}
-        note={`${formatCount(activity.failed)} failed${activity.failed ? ", retried or not" : ""}`}
+        note={`${formatCount(activity.failed)} failed${activity.failed ? ", retried or not" : "; dead letters not counted"}`}
         href="/failures"
       />
       {counts &&

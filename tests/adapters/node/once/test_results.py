@@ -138,6 +138,15 @@ async def test_a_corrected_request_is_reported(shop, setting, state, shipped, al
     assert ("left out a request that differs" in why) is (setting == "")
 
 
+@pytest.mark.parametrize(("track", "record"), [("day: $now()", "payment 1"), ("line: n", "line 2")])
+async def test_a_record_is_named_by_a_key_that_tells_it_from_others(shop, track, record):
+    await shop.apply(post(more=KEY), options=f"track: {{{track}}}")
+    await shop.run({"id": 1, "n": 1})
+    why = await shop.node.read("why", await shop.run({"id": 1, "n": 2}))
+    (ended,) = (one for one in why["answers"] if one["question"] == "ended")
+    assert f"the record with {record} was not sent" in ended["facts"]["detail"]
+
+
 DISCARDING = "{id: pay, type: http.request, connection: bank, method: POST, path: /pay, %s}"
 UNLISTED = "{id: new, type: map, to: {id: id}}"
 

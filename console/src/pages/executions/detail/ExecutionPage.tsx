@@ -18,6 +18,7 @@ import { processHref } from "../links";
 import { Balance } from "./Balance";
 import { Children } from "./Children";
 import { ExecutionActions } from "./ExecutionActions";
+import { ChangedRecordNotice } from "./ChangedRecordNotice";
 import { Explanation } from "./Explanation";
 import { InputAndResult } from "./Documents";
 import { LoadProgress } from "./LoadProgress";
@@ -97,6 +98,7 @@ function Details({ execution }: { execution: Execution }) {
     <>
       <RetriedNotice execution={execution} />
       <Explanation execution={execution} />
+      <ChangedRecordNotice execution={execution} />
       {execution.state !== "COMPLETED" && <WithheldNotice execution={execution} />}
       {execution.state === "IN_DOUBT" && (
         <Card>
