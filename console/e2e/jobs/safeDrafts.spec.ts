@@ -1,11 +1,11 @@
 /** Trying a draft is safe, and the designer changes no data by a guess. */
 
-import { writeFileSync } from "node:fs";
+import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, expectAccessible } from "../fixtures";
 import { test as base } from "./newUser";
 import type { EmptyCluster } from "./newUser";
-import { enterDatabase, field } from "./systems";
+import { enterDatabase, errorLines, field } from "./systems";
 
 type Post = (path: string, data: object) => Promise<{ id: string; state: string }>;
 
@@ -52,6 +52,13 @@ owner: admin
 steps:
   - { id: send, type: http.request, connection: shop, method: POST, path: /pay }
   - { id: find, type: sql.query, connection: db, statement: SELECT 1, output: { into: row } }
+`;
+
+const LISTED = `molecule: 2
+process: listed
+owner: admin
+steps:
+  - { id: send, type: http.request, connection: shop, method: PUT, path: /list, body: [first] }
 `;
 
 async function sql({ systems }: EmptyCluster, statement: string) {
@@ -157,6 +164,75 @@ test("an invalid entry stays, and is a problem", async ({ page, user, post, expe
   }
 });
 
+test("invalid YAML in a field blocks the deployment", async ({ page, user, post }) => {
+  const dialog = page.getByRole("dialog");
+  const id = await createDraft(post, "listed", {
+    "processes/listed.yaml": LISTED,
+    "connections/shop.yaml": "connection: shop\nconnector: http\n",
+    "environments/dev.yaml":
+      "environment: dev\nconnections: {shop: {base_url: 'http://shop.test'}}",
+  });
+  await page.goto(`/drafts/${id}?step=send`);
+  const body = page.getByRole("textbox").filter({ hasText: "first" });
+  await body.fill("[first, second");
+
+  await user.press("Deploy");
+  await expect(dialog).toContainText("is not saved");
+  await expect(dialog.getByRole("button", { name: "Deploy" })).toHaveCount(0);
+  await expectAccessible(page);
+  await user.press("Go to send");
+  await expect(body).toHaveText("[first, second");
+  await user.press("Deploy");
+  await user.press("Keep the earlier value");
+  await expect(page.locator(".cm-content", { hasText: "first" })).toHaveText("- first");
+  await expect(dialog).toHaveAccessibleName("Deploy listed to dev");
+});
+
+test("a nightly load becomes that of a watched folder", async ({
+  page,
+  user,
+  cluster,
+  expectedErrors,
+}) => {
+  expectedErrors.push(/400.*files.preview/);
+  test.setTimeout(240_000);
+  const dialog = page.getByRole("dialog");
+  const csv = (rows: string) => Buffer.from(`id;name\r\n${rows}`, "latin1");
+  await page.goto("/processes");
+  await user.press("New process");
+  await user.click(dialog.getByText("CSV file to database"));
+  await user.press("Next");
+  const sample = { name: "Sample 1.csv", mimeType: "text/csv", buffer: csv("1;Müller\r\n") };
+  await field(page, "Your file").setInputFiles(sample);
+  await field(page, "Encoding").selectOption("windows-1252");
+  await user.type(field(page, "Target table"), "people");
+  await enterDatabase(user, page.getByRole("group", { name: "csv-to-database-db" }), cluster);
+  await user.type(field(page, "Folder"), cluster.folder);
+  await user.press("Create draft");
+  await expect(field(page, "Type of name")).toBeVisible();
+  await user.press("Create draft");
+
+  await user.click(page.locator('[data-step="$trigger"]'));
+  await user.press("Change trigger");
+  await page.keyboard.type("file.watch");
+  await user.click(page.getByRole("menuitem").first());
+  await expect(page.locator('[data-step="read-file"]')).toHaveCount(0);
+  await user.press("Run draft");
+  await expect(page.getByText("2 effects")).toBeVisible();
+  await expect(page.getByRole("button", { name: "No problems" })).toBeVisible();
+  await user.press("Deploy");
+  await user.click(dialog.getByRole("button", { name: "Deploy", exact: true }));
+  await expect(dialog).toContainText("is deployed");
+
+  writeFileSync(join(cluster.folder, "march.csv"), csv("2;Gödel\r\n;Nameless\r\n3;a;b\r\n"));
+  const names = (folder: string) => readdirSync(join(cluster.folder, folder));
+  await expect.poll(() => names("."), { timeout: 60_000 }).not.toContain("march.csv");
+  expect(await sql(cluster, "SELECT name FROM people")).toEqual([["Gödel"]]);
+  expect(names("errors")).toEqual([expect.stringMatching(/^march-/)]);
+  const places = errorLines(cluster.folder).map((line) => line.split(",", 2).join());
+  expect(places.toSorted()).toEqual(["file,row", "march.csv,3", "march.csv,4"]);
+});
+
 test("a watched folder is loaded with its codes and dates", async ({ page, user, cluster }) => {
   test.setTimeout(240_000);
   const dialog = page.getByRole("dialog");
@@ -197,6 +273,42 @@ test("a watched folder is loaded with its codes and dates", async ({ page, user,
       "SELECT zip, floor, since::text, pg_typeof(since)::text FROM tenants WHERE id = 3",
     ),
   ).toEqual([["01067", 0, "2026-02-01", "date"]]);
+});
+
+test("a file's notation is converted for an existing table", async ({ page, user, cluster }) => {
+  test.setTimeout(240_000);
+  const dialog = page.getByRole("dialog");
+  const rows = "id;Credit Limit;since\n1;1.234,50;23.02.2026\n2;1.000;01.12.2025\n;1,00;\n";
+  await sql(cluster, "CREATE TABLE limits (id int PRIMARY KEY, credit_limit numeric, since date)");
+  await page.goto("/processes");
+  await user.press("New process");
+  await user.click(dialog.getByText("Watched folder to database"));
+  await user.press("Next");
+  await user.upload(field(page, "Your file"), "limits.csv", rows);
+  await expect(dialog).toContainText("1.000 in Credit Limit can be read in two ways");
+  await user.choose(field(page, "Key"), "id");
+  await enterDatabase(user, page.getByRole("group", { name: "folder-to-database-db" }), cluster);
+  await user.type(field(page, "Folder"), cluster.folder);
+  await user.press("Create draft");
+  await expect(dialog).toContainText("Every field has a column");
+  await user.press("Create draft");
+  await expect(page.getByRole("button", { name: "No problems" })).toBeVisible();
+  await user.press("Deploy");
+  await user.click(dialog.getByRole("button", { name: "Deploy", exact: true }));
+  await expect(dialog).toContainText("is deployed");
+
+  writeFileSync(join(cluster.folder, "limits.csv"), rows);
+  const stored = "SELECT credit_limit::float8, since::text FROM limits ORDER BY id";
+  await expect
+    .poll(() => sql(cluster, stored), { timeout: 60_000 })
+    .toEqual([
+      [1234.5, "2026-02-23"],
+      [1000, "2025-12-01"],
+    ]);
+  await page.goto("/failures");
+  await expect(page.getByText("Records were set aside as dead letters")).toBeVisible();
+  await user.press("Show them");
+  await expect(page.getByRole("table")).toContainText("id must not be empty");
 });
 
 test("advice is applied with a button", async ({ page, user, post }) => {

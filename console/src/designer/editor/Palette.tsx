@@ -4,7 +4,6 @@ import { appearanceOf } from "@/diagram/appearance";
 import { FAILURE_TITLE } from "@/pages/alerts/FailureDialog";
 import { describeTesting } from "@/pages/connections/applications/profiles";
 import type { Fields } from "@/process/document";
-import { setValue } from "@/process/edit";
 import { TRIGGER } from "@/process/model";
 import type { Process } from "@/process/model";
 import {
@@ -20,6 +19,7 @@ import { Button } from "@/ui";
 import type { Component } from "../forms/components";
 import { ImportApiContext } from "../forms/context";
 import { combinedFormat } from "../forms/files/fileSteps";
+import { withTrigger } from "../forms/files/watchedSource";
 import { move } from "./actions";
 import type { PaletteRequest } from "./actions";
 import { useApplicationChoices } from "./applicationChoices";
@@ -109,7 +109,7 @@ function describe(
     const settings: Fields = { ...newSettings(trigger, vocabulary), ...path, ...preset };
     if (settings.pattern && preset.format)
       settings.pattern = PATTERNS.get(String(preset.format)) ?? "*";
-    store.edit((text) => setValue(text, ["trigger"], settings), ["trigger"]);
+    store.edit((text) => withTrigger(text, settings), ["trigger"]);
   });
   const lookups = lookupChoices(triggers, process, store);
   const isListener = process.trigger?.type === "http.listen";

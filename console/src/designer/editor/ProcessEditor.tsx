@@ -9,8 +9,7 @@ import { parseProcess, TRIGGER } from "@/process/model";
 import type { Step } from "@/process/model";
 import { columnProblems, withSourceColumns } from "../columns/columnProblems";
 import { useDatabase } from "../columns/useDatabase";
-import { InvalidEntriesContext } from "../forms/invalidEntries";
-import type { PlacedEntry } from "../forms/invalidEntries";
+import { InvalidEntriesContext, useFileEntries } from "../forms/invalidEntries";
 import { useSamples } from "../samples/SampleProvider";
 import { shortcutOf } from "./actions";
 import type { PaletteRequest } from "./actions";
@@ -22,7 +21,7 @@ import { Inspector } from "./Inspector";
 import { missingFields } from "./missingFields";
 import { Palette } from "./Palette";
 import { ProblemList } from "./ProblemList";
-import { byCard, useLint, withEntries } from "./problems";
+import { byCard, fileProblems, useLint, withEntries } from "./problems";
 import { EditorStore } from "./store";
 import { Toolbar } from "./Toolbar";
 import type { Panes } from "./Toolbar";
@@ -89,7 +88,7 @@ export function ProcessEditor(props: ProcessEditorProps) {
   const vocabulary = useVocabulary(environment, files);
   const catalog = vocabulary?.catalog;
   const samples = useSamples();
-  const { documents, stepInputs, trigger } = samples;
+  const { documents, stepInputs, trigger, warnings, reading } = samples;
   const hasData =
     !!props.hasResponses || documents.length > 0 || Object.keys(stepInputs ?? {}).length > 0;
   const linted = useLint(snapshot.text, file, environment, files);
@@ -104,9 +103,12 @@ export function ProcessEditor(props: ProcessEditorProps) {
       ...missingFields(checked, catalog, inputs, trigger),
       ...columnProblems(checked, database, sampled),
     ].filter(({ keyPath }) => !reported.has(String(keyPath)));
-    return { ...linted, problems: [...linted.problems, ...own] };
-  }, [linted, checked, database, catalog, stepInputs, trigger, hasData]);
-  const [entries, setEntries] = useState<readonly PlacedEntry[]>([]);
+    return {
+      ...linted,
+      problems: [...linted.problems, ...own, ...fileProblems(checked, { warnings, reading })],
+    };
+  }, [linted, checked, database, catalog, stepInputs, trigger, hasData, warnings, reading]);
+  const [entries, setEntries] = useFileEntries(file);
   const lint = useMemo(
     () => withEntries(found, entries, snapshot.process),
     [found, entries, snapshot.process],

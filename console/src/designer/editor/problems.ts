@@ -10,10 +10,14 @@ import type { KeyPath } from "@/process/document";
 import { parseProcess, pathAtOffset, TRIGGER } from "@/process/model";
 import type { Process } from "@/process/model";
 import { inFormWords } from "../forms/advice";
+import { hasOwner } from "../forms/invalidEntries";
 import type { PlacedEntry } from "../forms/invalidEntries";
 import { fieldLabel } from "../forms/labels";
 import { keySettingOf, wordsOf } from "../guarantees/repeats";
 import type { KeySetting } from "../guarantees/repeats";
+import { fileSource, readingOf } from "../samples/previewFile";
+import type { Sample } from "../samples/SampleProvider";
+import { whyRefused } from "../samples/untypedNumbers";
 
 const PAUSE_MS = 400;
 
@@ -81,7 +85,7 @@ export function locate(findings: Schema<"FindingShape">[], file: string, text: s
     const keyPath = [...finding.path.matchAll(/\[(\d+)\]|[^.[]+/g)].map(([key, index]) =>
       index ? Number(index) : key,
     );
-    const location = nameOf(process, path);
+    const location = ownerName(process, path);
     const range = { from, to: from + token.length };
     const [fix, asks] = [finding.fix, keySettingOf(finding)];
     const isSetting = keyPath.length === (step?.keyPath.length ?? 1) + 1;
@@ -99,21 +103,39 @@ export function adviceOf({ message, type = "", setting, path, asks }: Problem): 
   return `“${label}”${text.slice(setting.length)}`;
 }
 
+/** Return a problem if the process would refuse the file of its sample, or read other values. */
+export function fileProblems(
+  process: Process,
+  sample: Pick<Sample, "warnings" | "reading">,
+): Problem[] {
+  const source = fileSource(process);
+  if (!source) return [];
+  const path = source.step?.path ?? TRIGGER;
+  const place = { location: ownerName(process, path), path, keyPath: [] };
+  if (sample.reading && sample.reading !== readingOf(source.fields)) {
+    const message =
+      "The sample was read with other file settings, so a run of the draft may differ from the deployed process. Under Input, upload the file again.";
+    return [{ severity: "warning", message, ...place }];
+  }
+  const message = whyRefused(process, sample);
+  return message ? [{ severity: "error", message, ...place }] : [];
+}
+
 /** Add the invalid entries of the steps that still exist. */
 export function withEntries(
   lint: LintResult,
   entries: readonly PlacedEntry[],
   process: Process,
 ): LintResult {
-  const own = entries.flatMap(({ owner: path, message }): Problem[] => {
-    const location = nameOf(process, path);
-    const exists = !path || path === TRIGGER || process.byPath.has(path);
-    return exists ? [{ severity: "error", message, location, path, keyPath: [] }] : [];
-  });
+  const own = entries
+    .filter((entry) => hasOwner(entry, process))
+    .map(({ owner: path, message }): Problem => {
+      return { severity: "error", message, location: ownerName(process, path), path, keyPath: [] };
+    });
   return own.length ? { ...lint, problems: [...own, ...lint.problems] } : lint;
 }
 
-function nameOf(process: Process, path = ""): string {
+export function ownerName(process: Process, path = ""): string {
   return process.byPath.get(path)?.id ?? (path === TRIGGER ? "Trigger" : "Process");
 }
 

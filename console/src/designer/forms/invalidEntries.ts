@@ -1,6 +1,8 @@
 /** Keep typed text that a process file cannot hold, so that it outlasts its form. */
 
-import { createContext, useContext, useState } from "react";
+import { createContext, useContext, useMemo, useState } from "react";
+import { TRIGGER } from "@/process/model";
+import type { Process } from "@/process/model";
 import type { KeyPath } from "./editors";
 
 export interface InvalidEntry {
@@ -10,6 +12,30 @@ export interface InvalidEntry {
 
 /** An entry, with the path of its step or `TRIGGER`, and the path of its field. */
 export type PlacedEntry = InvalidEntry & { owner?: string; field: string };
+
+/** An entry, with the path of its process file. */
+export type DraftEntry = PlacedEntry & { file: string };
+
+/** The entries of a whole draft, which cannot be deployed while it has any. */
+export const DraftEntriesContext = createContext<
+  readonly [readonly DraftEntry[], (all: readonly DraftEntry[]) => void]
+>([[], () => undefined]);
+
+export function hasOwner({ owner }: PlacedEntry, process: Process): boolean {
+  return !owner || owner === TRIGGER || process.byPath.has(owner);
+}
+
+/** Return the entries of one process file, and the function that replaces them. */
+export function useFileEntries(file: string) {
+  const [all, setAll] = useContext(DraftEntriesContext);
+  const own = useMemo(() => all.filter((each) => each.file === file), [all, file]);
+  const set = (next: readonly PlacedEntry[]) =>
+    setAll([
+      ...all.filter((each) => each.file !== file),
+      ...next.map((each) => ({ ...each, file })),
+    ]);
+  return [own, set] as const;
+}
 
 interface Entries {
   owner?: string;

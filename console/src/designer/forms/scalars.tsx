@@ -249,7 +249,7 @@ export function YamlControl(props: ControlProps) {
   const setText = (typed: string) => {
     const { data, error } = parseYaml(typed);
     const next = typed.trim() ? data : undefined;
-    edit(typed, error ? stored : toYaml(next));
+    if (!error) edit(typed, toYaml(next));
     const message = `${props.label} is not saved. Line ${error?.line}: ${error?.message}`;
     setInvalid(error && { text: typed, message });
     if (!error && toYaml(next) !== stored) props.onChange([], next);

@@ -6,6 +6,7 @@ import type { Placement } from "../forms/context";
 import type { OnChange } from "../forms/editors";
 import { useSamples, useStepSample } from "../samples/SampleProvider";
 import type { Shape } from "../samples/shape";
+import { withConvertedColumns } from "../samples/untypedNumbers";
 import { Mapper } from "./Mapper";
 import { keyOf, withShape } from "./mapping";
 import type { Target } from "./mapping";
@@ -33,7 +34,8 @@ export default function MapperDialog({
   onClose,
 }: MapStep & { onClose: () => void }) {
   const stepId = String(step.id);
-  const { targets, setTargets } = useSamples();
+  const samples = useSamples();
+  const { targets, setTargets } = samples;
   const [opened] = useState(() => restoreMapping(step, targets));
   const history = useHistory(() => opened.root);
   const neighbours = useNeighbours(stepId, next, history.value.schema);
@@ -70,9 +72,15 @@ export default function MapperDialog({
 
   // The draft keeps unapplied edits when the user leaves the page, so only closing loses them.
   const close = () => (isChanged ? setConfirming(true) : onClose());
+  function declareColumns({ store, step: { keyPath } }: Placement) {
+    const { text } = store.read();
+    const declared = withConvertedColumns(text, valueAt(settings, ["to"]), samples);
+    if (declared !== text) store.edit(() => declared, keyPath);
+  }
   const apply = () => {
     save(root);
     if (isChanged) onChange([], { ...step, ...Object.fromEntries(changes) });
+    if (placement) declareColumns(placement);
     if (addsCombine) combineRows(placement, keyOf(root));
     onClose();
   };

@@ -3,13 +3,17 @@ import { useState } from "react";
 import { Button, EmptyState, IconButton, JsonView, Notice } from "@/ui";
 import { plural } from "@/ui/format";
 import { DocumentPager } from "./DocumentPager";
+import { processIn } from "./previewFile";
 import { NO_SAMPLE, useSamples } from "./SampleProvider";
 import type { Sample } from "./SampleProvider";
 import { ExecutionPicker, PasteJson, UploadSample } from "./sources";
+import { currentWarnings } from "./untypedNumbers";
 
 /** Load sample input from a file, a past execution or pasted JSON, and show it. */
 export function SamplePanel({ onLoaded }: { onLoaded?: () => void }) {
-  const { documents, origin, warnings, index, setSample, environment, process } = useSamples();
+  const samples = useSamples();
+  const { documents, origin, index, setSample, environment, process } = samples;
+  const warnings = currentWarnings(processIn(samples.files), samples);
   const [source, setSource] = useState<"paste" | "execution">();
   const load = (sample: Sample) => {
     setSample(sample);
@@ -53,7 +57,7 @@ export function SamplePanel({ onLoaded }: { onLoaded?: () => void }) {
               />
             </span>
           </div>
-          {!!warnings?.length && <Notice tone="warning">{warnings.join("\n")}</Notice>}
+          {warnings.length > 0 && <Notice tone="warning">{warnings.join("\n")}</Notice>}
           <JsonView label="Sample document" value={(documents[index] ?? documents[0])?.value} />
         </>
       )}

@@ -21,6 +21,8 @@ export interface Sample {
   origin: string;
   documents: readonly SampleDocument[];
   warnings?: readonly string[];
+  /** Identifies the source's settings with which an uploaded file was read. */
+  reading?: string;
   /** The value of `$trigger`, if the documents came from a captured webhook call. */
   trigger?: Record<string, unknown>;
   triggerTypes?: Record<string, string>;
@@ -65,7 +67,8 @@ const SampleContext = createContext<Samples>({
 });
 
 interface Props extends Scope {
-  initial?: Sample;
+  /** Without it, the provider keeps the sample itself. */
+  sample?: Sample;
   onChange?: (sample: Sample) => void;
   /** The mapper's state by step ID, as JSON. A step itself stores only its mapped fields. */
   targets?: Targets;
@@ -76,8 +79,9 @@ interface Props extends Scope {
 /** Hold the sample documents against which the forms and the mapper evaluate expressions. */
 export function SampleProvider(props: Props) {
   const { environment, process, files, stepInputs, stepShapes, children } = props;
-  const { initial = NO_SAMPLE, onChange, onFilesChange, onTargetsChange } = props;
-  const [sample, setStored] = useState(initial);
+  const { onChange, onFilesChange, onTargetsChange } = props;
+  const [stored, setStored] = useState(NO_SAMPLE);
+  const sample = props.sample ?? stored;
   const [index, setIndex] = useState(0);
   const [localTargets, setLocalTargets] = useState<Targets>({});
   const targets = props.targets ?? localTargets;

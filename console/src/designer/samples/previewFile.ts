@@ -1,12 +1,20 @@
 import { request } from "@/api/client";
 import type { Schema } from "@/api/client";
 import { isFields } from "@/process/document";
+import type { Fields, KeyPath } from "@/process/document";
 import { parseProcess } from "@/process/model";
-import type { Process } from "@/process/model";
+import type { Process, Step } from "@/process/model";
 import { formatBytes, plural } from "@/ui/format";
+import { formatOfName } from "../forms/files/formats";
 import type { Sample } from "./SampleProvider";
 
 type Body = Schema<"PreviewBody">;
+
+interface FileSource {
+  fields: Fields;
+  keyPath: KeyPath;
+  step?: Step;
+}
 
 export const DOCUMENTS_MAX = 20;
 export const FILE_BYTES_MAX = 5_000_000;
@@ -21,25 +29,48 @@ export function toBase64(file: File): Promise<string> {
 }
 
 /** Return the watch trigger or, if the trigger brings no data, the first step that reads a file. */
-function fileSource({ trigger, steps }: Process) {
+export function fileSource({ trigger, steps }: Process): FileSource | undefined {
   const type = String(trigger?.type ?? "manual");
-  if (type.endsWith(".watch")) return trigger;
+  if (type.endsWith(".watch")) return { fields: trigger!, keyPath: ["trigger"] };
   if (!["manual", "schedule"].includes(type)) return undefined;
-  return steps.find((step) => step.type.endsWith(".read") || step.type === "object.get")?.data;
+  const step = steps.find(({ type }) => type.endsWith(".read") || type === "object.get");
+  return step && { fields: step.data, keyPath: step.keyPath, step };
 }
 
-/** Return the settings with which a draft's source reads files, if it has a schema. */
+export function formatOf({ fields, step }: FileSource): unknown {
+  return fields.format ?? (step ? "json" : "csv");
+}
+
+/** Return a string that differs if a source's settings give a file other values. */
+export function readingOf({ charset, layout, schema }: Fields): string {
+  const { kinds, ...rest } = isFields(layout) ? layout : {};
+  const converted = Object.entries(isFields(kinds) ? kinds : {}).filter(
+    ([, kind]) => kind !== "text",
+  );
+  return JSON.stringify([charset, rest, converted, schema]);
+}
+
+/** Return the draft's main process. */
+export function processIn(files: Readonly<Record<string, string>> = {}): Process {
+  const [, text = ""] = Object.entries(files).find(([path]) => path.startsWith("processes/")) ?? [];
+  return parseProcess(text);
+}
+
+/** Return the settings with which a draft's source reads files, unless `name` has another format. */
 export function sourceSettings(
   environment: string | undefined,
   files: Record<string, string> = {},
+  name = "",
 ) {
-  const [, text = ""] = Object.entries(files).find(([path]) => path.startsWith("processes/")) ?? [];
-  const { schema, format, charset, layout } = fileSource(parseProcess(text)) ?? {};
-  if (typeof schema !== "string") return undefined;
+  const source = fileSource(processIn(files));
+  if (!source) return undefined;
+  const { schema, charset, layout } = source.fields;
+  const format = formatOf(source);
+  if (typeof schema !== "string" && (formatOfName(name) ?? format) !== format) return undefined;
   return {
     environment,
     files,
-    schema_name: schema,
+    schema_name: typeof schema === "string" ? schema : undefined,
     format: format as Body["format"],
     charset: charset as Body["charset"],
     layout: isFields(layout) ? layout : undefined,
@@ -78,5 +109,6 @@ export async function previewFile(file: File, settings?: Partial<Body>): Promise
     : [];
   if (!records.length) throw new Error(`${name} contains no valid records. ${skipped.join()}`);
   const documents = records.map((value) => ({ value }));
-  return { origin: name, documents, warnings: [...skipped, ...warnings] };
+  const reading = settings && readingOf({ ...settings, schema: settings.schema_name });
+  return { origin: name, documents, warnings: [...skipped, ...warnings], reading };
 }

@@ -9,7 +9,7 @@ import { parseJson } from "@/api/json";
 import { useRead } from "@/api/queries";
 import { useCan } from "@/app/session";
 import { Button, Checkbox, ErrorNotice, Loaded, StateBadge, TextArea, Time } from "@/ui";
-import { DOCUMENTS_MAX, previewFile, sourceSettings } from "./previewFile";
+import { DOCUMENTS_MAX, fileSource, previewFile, processIn, sourceSettings } from "./previewFile";
 import { useSamples } from "./SampleProvider";
 import type { Sample } from "./SampleProvider";
 import styles from "./samples.module.css";
@@ -31,8 +31,13 @@ export function UploadSample({ onLoad, isOutput, children }: UploadProps) {
   const input = useRef<HTMLInputElement>(null);
   const { environment, files } = useSamples();
   const upload = useMutation({
-    mutationFn: (file: File) =>
-      previewFile(file, isOutput ? undefined : sourceSettings(environment, files)),
+    async mutationFn(file: File) {
+      if (isOutput) return previewFile(file);
+      const sample = await previewFile(file, sourceSettings(environment, files, file.name));
+      const source = fileSource(processIn(files));
+      const isWatched = source && !source.step && "pattern" in source.fields;
+      return isWatched ? { ...sample, trigger: { file: file.name } } : sample;
+    },
     onSuccess: onLoad,
   });
   return (

@@ -85,7 +85,7 @@ export function canCombine({ data }: Step): boolean {
   return data.content === undefined && !UNCOMBINABLE.includes(String(data.format));
 }
 
-function pick(fields: Fields, names: readonly string[]): Fields {
+export function pick(fields: Fields, names: readonly string[]): Fields {
   return Object.fromEntries(Object.entries(fields).filter(([name]) => names.includes(name)));
 }
 

@@ -6,6 +6,7 @@ import { refusedRows } from "@/designer/columns/refusedRows";
 import { useDatabase } from "@/designer/columns/useDatabase";
 import { useComponents } from "@/designer/forms/components";
 import { Prose } from "@/designer/forms/Hint";
+import { whyRefused } from "@/designer/samples/untypedNumbers";
 import { parseProcess } from "@/process/model";
 import { Button, Checkbox, Notice } from "@/ui";
 import { capitalize } from "@/ui/format";
@@ -34,8 +35,15 @@ export function useSourceCheck(
     ? wrongColumns
     : refusedRows(model, database, source.effects ?? []);
   const isFitInDoubt = !!source.effects && (database.isLoading || problems.length > 0);
+  const { sample } = workspace.sample_data;
+  const refusal = sample && whyRefused(model, sample);
   const notice = (
     <>
+      {refusal && (
+        <Notice tone="danger" title={`The process would refuse ${sample.origin}`}>
+          {refusal}
+        </Notice>
+      )}
       {!isFitInDoubt && source.notice}
       <Misfits
         title="Some rows of the real source would be set aside as errors"

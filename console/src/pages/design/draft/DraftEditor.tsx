@@ -9,6 +9,7 @@ import type { Sample } from "@/designer/samples/SampleProvider";
 import { parseProcess } from "@/process/model";
 import { toast } from "@/ui";
 import { NAME } from "../files";
+import { movedSample, withSourceMovedInTests } from "../movedSource";
 import { followRenamedStep, withStepRenamedInTests } from "../renames";
 import { annotate, stepInputs } from "../run/outcome";
 import { RunPanel } from "../run/RunPanel";
@@ -57,17 +58,20 @@ export function DraftEditor({ workspace, path }: { workspace: Workspace; path: s
   }, [files, process, runner.data, isReadOnly, edit]);
 
   const lastValid = useRef(model);
-  const followRename = useEffectEvent(() => {
+  const followEdit = useEffectEvent(() => {
     if (model.error) return;
     const before = lastValid.current;
     const change = followRenamedStep(before, model, runner.data);
     lastValid.current = model;
-    if (!isReadOnly && withStepRenamedInTests(before, model, files) !== files) {
-      edit((content) => ({ files: withStepRenamedInTests(before, model, content.files) }));
+    for (const follow of [withStepRenamedInTests, withSourceMovedInTests]) {
+      if (isReadOnly || follow(before, model, files) === files) continue;
+      edit((content) => ({ files: follow(before, model, content.files) }));
     }
     if (Object.keys(change).length) runner.remember(change);
+    const moved = movedSample(before, model, runner.data);
+    if (moved) changeSample(moved);
   });
-  useEffect(() => followRename(), [model]);
+  useEffect(() => followEdit(), [model]);
 
   function changeText(next: string) {
     edit((content) => {
@@ -90,7 +94,7 @@ export function DraftEditor({ workspace, path }: { workspace: Workspace; path: s
   return (
     <SampleProvider
       {...{ environment, process, files }}
-      initial={sample}
+      sample={sample}
       stepInputs={inputs}
       stepShapes={shapes}
       onChange={changeSample}

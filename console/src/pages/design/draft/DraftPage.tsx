@@ -7,10 +7,15 @@ import { READ_ONCE, useRead } from "@/api/queries";
 import { DeployContext, EditConnectionsContext, ImportApiContext } from "@/designer/forms/context";
 import { SoughtStepContext } from "@/designer/forms/context";
 import type { NewConnectionRequest } from "@/designer/forms/context";
+import { DraftEntriesContext, hasOwner } from "@/designer/forms/invalidEntries";
+import type { DraftEntry } from "@/designer/forms/invalidEntries";
 import { processHref } from "@/pages/executions/links";
+import { parseProcess } from "@/process/model";
 import { Badge, Button, EmptyState, LinkButton, Loaded, Notice, Page } from "@/ui";
 import { formatList } from "@/ui/format";
+import { useUnsaved } from "@/ui/unsaved";
 import { DeployDraftDialog } from "../deploy/DeployDraftDialog";
+import { InvalidEntriesDialog } from "../deploy/InvalidEntriesDialog";
 import { hasTakenName } from "../renames";
 import { isPlaceholder, listConnections } from "./connections";
 import { ConnectionsDialog } from "./ConnectionsDialog";
@@ -56,6 +61,9 @@ function OpenDraft({ draft }: { draft: Draft }) {
   const edit = useTrackedEdit(autosave, state.content, draft.environment);
   const workspace = { ...state.content, environment: draft.environment, edit };
   const { environment, process, files } = workspace;
+  const [entries, setEntries] = useState<readonly DraftEntry[]>([]);
+  const invalid = entries.filter((each) => hasOwner(each, parseProcess(files[each.file] ?? "")));
+  useUnsaved(invalid.length > 0 || undefined);
   const namesake = useAll("/processes", { query: { process } }).data?.find(
     (each) => each.environment === environment && each.process === process && !each.deleted_at_ms,
   );
@@ -81,6 +89,10 @@ function OpenDraft({ draft }: { draft: Draft }) {
       : (nameRefusal ??
         (unset[0] && `In Connections, set the address of ${unset[0]} or remove it.`));
   const close = () => setDialog(undefined);
+  function showStep(path: string | undefined) {
+    seek({ path });
+    close();
+  }
   return (
     <Page
       fill
@@ -139,7 +151,9 @@ function OpenDraft({ draft }: { draft: Draft }) {
         <DeployContext value={whyNotDeployable ? undefined : deploy}>
           <ImportApiContext value={importApi}>
             <SoughtStepContext value={sought}>
-              <DraftProcesses key={resets} workspace={workspace} />
+              <DraftEntriesContext value={[entries, setEntries]}>
+                <DraftProcesses key={resets} workspace={workspace} />
+              </DraftEntriesContext>
             </SoughtStepContext>
           </ImportApiContext>
         </DeployContext>
@@ -148,14 +162,20 @@ function OpenDraft({ draft }: { draft: Draft }) {
         <ConnectionsDialog {...{ workspace, request }} onImport={importApi} onClose={close} />
       )}
       {dialog === "import" && <ImportApiDialog workspace={workspace} onClose={close} />}
-      {dialog === "deploy" && !nameRefusal && (
+      {dialog === "deploy" && invalid.length > 0 && (
+        <InvalidEntriesDialog
+          entries={invalid}
+          files={files}
+          onShowStep={showStep}
+          onDiscard={(entry) => setEntries(entries.filter((each) => each !== entry))}
+          onClose={close}
+        />
+      )}
+      {dialog === "deploy" && !nameRefusal && !invalid.length && (
         <DeployDraftDialog
           {...{ workspace, isFromFiles }}
           onOpenConnections={openConnections}
-          onShowStep={(path) => {
-            seek({ path });
-            close();
-          }}
+          onShowStep={showStep}
           onMerged={() => setResets(resets + 1)}
           onUseData={(data) => {
             autosave.edit(({ sample_data }) => ({ sample_data: { ...sample_data, ...data } }));

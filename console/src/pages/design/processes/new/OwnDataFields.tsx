@@ -4,6 +4,7 @@ import { useEffect, useEffectEvent, useRef, useState } from "react";
 import { useDescriber } from "@/designer/forms/database";
 import type { Column } from "@/designer/forms/database";
 import { requestPreview } from "@/designer/samples/previewFile";
+import { wordWarning } from "@/designer/samples/untypedNumbers";
 import { secretsStored } from "@/pages/connections/form/secrets";
 import { valueAt } from "@/process/document";
 import { Button, ErrorNotice, Select, TextField } from "@/ui";
@@ -89,7 +90,7 @@ export function OwnFile({ starter, own, onChange }: Props) {
       const answers = proposed(starter, file.name, fields, withoutExtension(file.name));
       onChange({ ...answers, ...(isFile && { read, records: preview.records }) });
       const unread = preview.rejected.map(({ line, reason }) => `Line ${line}: ${reason}`);
-      return [...preview.warnings.map(capitalize), ...unread];
+      return [...preview.warnings.map(wordWarning).map(capitalize), ...unread];
     },
   });
   const chosen = upload.variables;

@@ -197,6 +197,15 @@ function conversionOf({ type, format: from }: NewColumn): Conversion | undefined
   return { kind: "date", from, to, zone: "UTC" };
 }
 
+/** Return the conversion that a column of an existing table needs, if the sample leaves no doubt. */
+export function convertingTo(column: NewColumn, type: ColumnType): NewColumn[] {
+  const typed = withType(column, type);
+  const { texts, format } = typed;
+  const isPlain = texts.every((text) => WHOLE.test(text));
+  const isClear = conversionOf(typed) && texts.every((text) => fits(type, format, text));
+  return isClear && !isPlain ? [typed] : [];
+}
+
 /** Return a column's expression, as the mapper's forms write it. */
 export function expressionFor(column: NewColumn): string {
   const conversion = conversionOf(column);

@@ -17,8 +17,8 @@ import { setValue } from "@/process/edit";
 import { parseProcess } from "@/process/model";
 import { fieldsAt, pathsIn, without } from "../../files";
 import type { Files } from "../../files";
-import { codeRule, convertedKinds, declaredTypes, expressionFor } from "./newTable";
-import { inventFor, storedKey } from "./newTable";
+import { codeRule, convertedKinds, convertingTo, declaredTypes, expressionFor } from "./newTable";
+import { inventFor, proposeColumns, storedKey } from "./newTable";
 import type { NewColumn } from "./newTable";
 import { countRepeats, EXAMINED_MAX, inventLike, looksLikeValue } from "./sampleValues";
 import { processPath } from "./templateFiles";
@@ -155,15 +155,29 @@ function createdColumns({ existing, newTable = [] }: OwnData): readonly NewColum
   return existing ? [] : newTable;
 }
 
+/** Return the columns that the mapping converts from the file's text. */
+function typedColumns(own: OwnData): readonly NewColumn[] {
+  const { existing, records = [], key } = own;
+  if (!existing) return createdColumns(own);
+  const proposed = proposeColumns({ fields: [...existing.columnOf.keys()], records, key });
+  return proposed.flatMap((each) => {
+    const name = existing.columnOf.get(each.field);
+    const type = existing.columns.find((column) => column.name === name)?.type ?? "";
+    if (isNumeric(type)) return convertingTo(each, isInteger(type) ? "integer" : "decimal");
+    if (type === "date") return convertingTo(each, type);
+    return [];
+  });
+}
+
 /** Return the file's settings. A reader refuses `1.000` in a column without a type. */
 function fileSettings(own: OwnData): Fields | undefined {
-  const kinds = convertedKinds(createdColumns(own));
+  const kinds = convertedKinds(typedColumns(own));
   if (!Object.keys(kinds).length) return own.read;
   return { ...own.read, layout: { ...(own.read?.layout as Fields | undefined), kinds } };
 }
 
-function createdColumn(own: OwnData, field: string): NewColumn | undefined {
-  return createdColumns(own).find((column) => column.field === field);
+function typedColumn(own: OwnData, field: string): NewColumn | undefined {
+  return typedColumns(own).find((column) => column.field === field);
 }
 
 export function withValue(record: unknown, [key, ...rest]: string[], value: unknown): Fields {
@@ -173,7 +187,7 @@ export function withValue(record: unknown, [key, ...rest]: string[], value: unkn
 
 export function record(own: OwnData, number: number): Fields {
   return own.fields.reduce<Fields>((result, field) => {
-    const column = createdColumn(own, field.name);
+    const column = typedColumn(own, field.name);
     const examples = (column && inventFor(column)) ?? field.examples;
     return withValue(result, field.path ?? [field.name], invented({ ...field, examples }, number));
   }, {});
@@ -246,7 +260,7 @@ function columnsFor({ fields, existing, newTable }: OwnData): ReadonlyMap<string
 /** Return the steps that reject a record with an earlier one's key, which it would overwrite. */
 function rejectingRepeats(own: OwnData): [count: Fields, check: Fields] {
   const { key, existing } = own;
-  const created = createdColumn(own, key);
+  const created = typedColumn(own, key);
   const column = existing?.columns.find(({ name }) => name === existing.columnOf.get(key));
   // A numeric column stores 007 and 7 as the same key.
   const written = isNumeric((column ?? created)?.type ?? "")
@@ -277,14 +291,14 @@ function saving(own: OwnData, connection: string, columnOf = columnsFor(own)) {
   const dates = fieldsSavedAsDate(own);
   const to = Object.fromEntries(
     [...columnOf].map(([name, column]) => {
-      const [created, value] = [createdColumn(own, name), writePath(savedPath(name))];
+      const [created, value] = [typedColumn(own, name), writePath(savedPath(name))];
       if (created) return [column, expressionFor(created)];
       return [column, dates.includes(name) ? dateOf(value) : value];
     }),
   );
   const types = declaredTypes(createdColumns(own));
   // The mapping turns a blank key into null, unless its column is text.
-  const isConverted = (createdColumn(own, own.key)?.type ?? "text") !== "text";
+  const isConverted = (typedColumn(own, own.key)?.type ?? "text") !== "text";
   const notBlank = isConverted ? ` and ${trimmed(quoteName(own.key))} != ""` : "";
   const rule = { name: `${own.key} must not be empty`, that: hasValue(own, own.key) + notBlank };
   const codeRules = createdColumns(own).flatMap(codeRule);
