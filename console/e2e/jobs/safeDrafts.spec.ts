@@ -290,8 +290,6 @@ test("a file's notation is converted for an existing table", async ({ page, user
   await enterDatabase(user, page.getByRole("group", { name: "folder-to-database-db" }), cluster);
   await user.type(field(page, "Folder"), cluster.folder);
   await user.press("Create draft");
-  await expect(dialog).toContainText("Every field has a column");
-  await user.press("Create draft");
   await expect(page.getByRole("button", { name: "No problems" })).toBeVisible();
   await user.press("Deploy");
   await user.click(dialog.getByRole("button", { name: "Deploy", exact: true }));
