@@ -120,3 +120,12 @@ test.each<[string, Control[], string]>([
 ])("a dialog says where its missing controls are: %s", (message, offered, expected) => {
   expect(whereToFind(missingControls(message, offered), "go there")).toBe(expected);
 });
+
+test("the question about an absent field names the form's choices", () => {
+  const [message] = stringsOf("component/mappings/named_fields.py").filter((text) =>
+    text.includes("empty or unchanged"),
+  );
+  expect(withControlNames(message!)).toContain(
+    "set “The input has” to “Only changes” if the sender sends only changes, or to “Whole records” if",
+  );
+});

@@ -83,6 +83,10 @@ export const WORDING: [RegExp, Replacement][] = [
   [/\b([Uu]se|run) `molecule repair`/g, (_, verb) => `${verb === "Use" ? verb : "use"} “Repair”`],
   [/`molecule repair`/g, "“Repair”"],
   [/[Uu]se --version \w+/g, inSameCase("roll back to the version that ran, then repair")],
+  [
+    /add `partial: true` to step (\S+) (if the sender sends only changes), or `partial: false`/g,
+    "in step $1, set “The input has” to “Only changes” $2, or to “Whole records”",
+  ],
   [/add --keep-grants/g, `tick “${KEEP_GRANTS}”`],
   [/add --repeat/g, `repair with ${named("repeat")}`],
   [/add --overwrite/g, `tick ${named("overwrite")}`],

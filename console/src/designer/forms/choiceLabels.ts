@@ -51,6 +51,10 @@ const CHOICES: Record<string, Record<string, string>> = {
     skip: "Skip the new one",
     replace: "Cancel the earlier one",
   },
+  partial: {
+    false: "Whole records: an absent field is cleared",
+    true: "Only changes: an absent field is left alone",
+  },
   when_empty: {
     run: "Run once anyway",
     fail: "Fail",

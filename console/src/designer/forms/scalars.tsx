@@ -184,8 +184,8 @@ export function PartialControl(props: ControlProps) {
         onChange={({ target }) => onChange([], target.value ? target.value === "true" : undefined)}
       >
         <option value="">Not stated</option>
-        <option value="false">Whole records: an absent field is cleared</option>
-        <option value="true">Only changes: an absent field is left alone</option>
+        <option value="false">{choiceLabel("partial", "false")}</option>
+        <option value="true">{choiceLabel("partial", "true")}</option>
       </select>
     </>
   );

@@ -48,8 +48,11 @@ export function FailureGroups() {
         <div className="filters">
           <ScopeFilters />
         </div>
-        {/* A bulk action needs at least one filter. */}
-        <RepairButton label="Repair all" filter={{ ...scope, since: scope.since || "1" }} />
+        <div className="row">
+          <small>Includes the dead letters</small>
+          {/* A bulk action needs at least one filter. */}
+          <RepairButton label="Repair all" filter={{ ...scope, since: scope.since || "1" }} />
+        </div>
       </div>
       <Loaded query={groups}>
         {({ items, causes, failed }) => (

@@ -18,7 +18,7 @@ const EDIT = file(`@@ -6,4 +6,5 @@
      steps:
 -      - {id: row, type: map, to: {unit_price: cost}}
 -  - {id: old, type: log}
-+      - {id: row, type: map, to: {unit_price: price}, on_error: drop}
++      - {id: row, type: map, to: {unit_price: price}, on_error: drop, partial: false}
 +  - {id: send, type: http.request}
    - {id: last, type: log}
 +options: {crash_budget: 2}
@@ -30,6 +30,7 @@ test.each([BEFORE, BEFORE.replaceAll("\n", "\r\n")])(
     expect(summarize(EDIT, [before]).changes).toEqual([
       "Step each/row: “Output fields › unit_price” changes from “cost” to “price”.",
       "Step each/row: “If the step fails” is set to “Discard the document”.",
+      "Step each/row: “The input has” is set to “Whole records: an absent field is cleared”.",
       "Step send (http.request) is added.",
       "Step old (log) is removed.",
       "“Worker crashes before quarantine” is set to “2”.",

@@ -58,8 +58,8 @@ function settingChanges(label: string, path: string[], before: unknown, after: u
   }
   const isOwn = path.length === 1 || STRUCTURED.includes(path[0]!);
   const [from = "", to = ""] = [before, after].map((value) =>
-    typeof value === "string"
-      ? (isOwn && choiceLabel(path.at(-1)!, value)) || value
+    typeof value === "string" || typeof value === "boolean"
+      ? (isOwn && choiceLabel(path.at(-1)!, String(value))) || String(value)
       : Array.isArray(value) && value.every((each) => typeof each === "string")
         ? value.join(", ")
         : JSON.stringify(value),
