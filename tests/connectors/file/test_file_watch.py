@@ -367,7 +367,7 @@ def test_bad_settings_are_refused(fields: dict[str, str], told: str) -> None:
         a_trigger(**fields)
 
 
-@pytest.mark.parametrize(("delay", "folder"), [("1", "done"), ("y", "failed")])
+@pytest.mark.parametrize(("delay", "folder"), [("7", "done"), ("y", "failed")])
 async def test_a_file_fails_if_no_record_fits_its_schema(
     tmp_path: Path, delay: str, folder: str
 ) -> None:
