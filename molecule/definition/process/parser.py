@@ -176,6 +176,7 @@ def _with_checked_writes(definition: ProcessDefinition, findings: Findings) -> P
     paged_sources.require_whole_lists(definition)
     replacement_checks.check_blocks(definition, findings)
     replacement_checks.check_targets(definition, findings)
+    replacement_checks.check_records(definition, findings)
     source_version_checks.check(definition, findings)
     rejections.check(definition, findings)
     event_version_checks.check(definition, findings)

@@ -3,6 +3,7 @@
 from collections.abc import Iterator, Sequence
 
 from molecule.component.data_flow import Records
+from molecule.component.replacements import IF_INCOMPLETE, takes_incomplete_list
 from molecule.definition.analysis import step_roles
 from molecule.definition.process.checks.partial_replacements import WHOLE_PARENTS, position_of
 from molecule.definition.process.model import (
@@ -12,6 +13,7 @@ from molecule.definition.process.model import (
     WhenEmpty,
 )
 from molecule.definition.syntax.findings import Findings
+from molecule.expression.expression import Expression
 from molecule.model.effect import WriteKind
 
 
@@ -63,6 +65,41 @@ def check_targets(definition: ProcessDefinition, findings: Findings) -> None:
             hint = "take the name from a variable or `$trigger`"
         hint += "; if the old rows should stay, add `if_empty: keep`"
         findings.add(position_of(definition, step), step.path, what, hint)
+
+
+def check_records(definition: ProcessDefinition, findings: Findings) -> None:
+    """Refuse to replace a whole table with the rows of a request that is one record of many."""
+    if definition.trigger.listening is None:
+        return
+    every = list(definition.all_steps())
+    if (saved := next((one for one in every if _saves_record(definition, one)), None)) is None:
+        return
+    for step in every:
+        is_whole = step.joins_rows and step_roles.has_fixed_target(step)
+        if not is_whole or step.config.has("where") or takes_incomplete_list(step.config):
+            continue
+        if not _follows_read(definition, step):
+            findings.refuse(
+                position_of(definition, step),
+                step.path,
+                f"step {saved.path} saves each request as one record, but this step would delete "
+                "the rows of all other records from its table",
+                "set `where` to the columns that identify the record, such as an order's ID, or "
+                f"set `{IF_INCOMPLETE}: replace` if each request holds the whole table",
+            )
+
+
+def _saves_record(definition: ProcessDefinition, step: StepNode) -> bool:
+    """Return whether a step writes the trigger's one record under a key that it reads from it."""
+    writes = step.writes
+    is_fixed = all(isinstance(one, Expression) and one.is_constant for one in writes.key_sources)
+    has_key = bool(writes.key) and not (writes.key_sources and is_fixed)
+    return writes.kind is WriteKind.OVERWRITE and has_key and not _follows_list(definition, step)
+
+
+def _follows_read(definition: ProcessDefinition, step: StepNode) -> bool:
+    earlier = step_roles.before(definition.steps, step.path)
+    return any(step_roles.reads(one) and one.data_flow.is_list for one in earlier)
 
 
 def _is_named_by_rows(step: StepNode) -> bool:
