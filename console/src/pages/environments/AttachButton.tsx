@@ -52,7 +52,7 @@ function AttachDialog({ environment, attachment = {}, onClose }: Props & { onClo
       title={`Sites of ${environment}`}
       size="wide"
       first={review.first}
-      isBlocked={moves.isBlocked}
+      isBlocked={moves.isBlocked || !(sites + labels).trim()}
       clearsErrorOnEdit
       run={(reason) =>
         request("put", "/environments/{environment}/sites", { path, body: body(), reason })

@@ -18,6 +18,7 @@ import {
 import type { LucideIcon } from "lucide-react";
 import { Link } from "wouter";
 import type { Schema } from "@/api/client";
+import { PAGES } from "@/app/pages";
 import { processHref } from "../executions/links";
 import styles from "./Overview.module.css";
 
@@ -48,7 +49,10 @@ const KINDS: Record<Concern["kind"], [icon: LucideIcon, action?: string, href?: 
 function hrefOf({ kind, subject }: Concern): string | undefined {
   const { environment = "", process = "", state } = subject ?? {};
   if (kind === "sync") return processHref({ environment, process });
-  return kind === "parked" ? `/executions?state=${state}` : KINDS[kind][2];
+  if (kind === "parked") return `/executions?state=${state}`;
+  const href = KINDS[kind][2];
+  // A hub shows only some of a site's pages.
+  return PAGES.some(({ path }) => path === href?.split("?")[0]) ? href : undefined;
 }
 
 export function AttentionList({ items }: { items: Concern[] }) {

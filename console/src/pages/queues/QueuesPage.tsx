@@ -125,6 +125,8 @@ function Actions({ queue, site, onOpen }: { queue: Queue; site?: string; onOpen:
       }),
   });
   const waiting = queue.items - queue.taken;
+  // The events for another cluster can be purged, but not paused.
+  const isOutbox = name.startsWith("outbox/");
   return (
     <>
       <Button
@@ -137,7 +139,7 @@ function Actions({ queue, site, onOpen }: { queue: Queue; site?: string; onOpen:
       </Button>
       {!queue.collects && (
         <>
-          {paused ? (
+          {isOutbox ? null : paused ? (
             <ActionButton {...action("resume", "Resume")} done={`The queue ${name} is resumed.`}>
               <p>Consumers receive the items again, in order.</p>
             </ActionButton>

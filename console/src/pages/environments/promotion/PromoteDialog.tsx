@@ -80,7 +80,7 @@ export function PromoteDialog({ source, active, choices, onClose }: Props) {
           },
         })
           .then(plan.withoutShownWarnings)
-          .catch((error) => Promise.reject(explainRefusal(error, target)))
+          .catch((error) => Promise.reject(explainRefusal(error, target, isRequest)))
       }
       done={({ has_trigger, trigger_on }) =>
         isRequest

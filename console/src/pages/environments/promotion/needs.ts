@@ -75,7 +75,7 @@ export function neededConnections(
 }
 
 /** Reword a refusal that is about the target's settings, which the user never saw as a file. */
-export function explainRefusal(error: unknown, target: string): unknown {
+export function explainRefusal(error: unknown, target: string, isRequest = false): unknown {
   if (!(error instanceof ApiError) || error.problem.code !== "invalid_process") return error;
   const { findings = [] } = error.problem as { findings?: { where: string; what: string }[] };
   const sentences = findings.map(({ where, what }) => {
@@ -86,5 +86,6 @@ export function explainRefusal(error: unknown, target: string): unknown {
       return `The process reads the value ${name}. Add it to the settings of ${target} first.`;
     return `${where || "The process"}: ${what}.`;
   });
-  return sentences.length ? new Error(sentences.join(" ")) : error;
+  const advice = isRequest ? ` A user who may deploy to ${target} can do that.` : "";
+  return sentences.length ? new Error(sentences.join(" ") + advice) : error;
 }
