@@ -24,8 +24,9 @@ export default defineConfig(base, {
   workers: 2,
   projects: [
     // These tests share one cluster, and one of them kills a node.
-    { name: "showcase", testIgnore: "**/e2e/{jobs,hybrid}/**", workers: 1 },
+    { name: "showcase", testIgnore: "**/e2e/{jobs,hybrid,walk}/**", workers: 1 },
     // Each of these tests starts its own cluster.
     { name: "jobs", testDir: "e2e/jobs", workers: 1 },
+    { name: "walk", testDir: "e2e/walk", fullyParallel: true },
   ],
 });

@@ -76,6 +76,13 @@ async def start(stack, folder, *, settings=None, **layout):
     return Showcase(cluster, await stack.enter_async_context(cluster.client(timeout_s=60)))
 
 
+async def start_site(stack, folder, **policy):
+    settings = {"site": sample_sites.SETTINGS | policy, "security": {"trust_hub": True}}
+    return await start(
+        stack, folder, nodes=1, timing_profile="relaxed", cluster="plant", settings=settings
+    )
+
+
 async def serve(stack, application):
     """Serve an application on a free loopback port, and return its URL."""
     runner = web.AppRunner(application, access_log=None, shutdown_timeout=0.1)
@@ -88,14 +95,7 @@ async def serve(stack, application):
 async def run(folder, *, nodes, timing_profile):
     async with contextlib.AsyncExitStack() as stack:
         showcase = await start(stack, folder, nodes=nodes, timing_profile=timing_profile, hub=True)
-        site = await start(
-            stack,
-            folder.with_name("site"),
-            nodes=1,
-            timing_profile="relaxed",
-            cluster="plant",
-            settings={"site": sample_sites.SETTINGS, "security": {"trust_hub": True}},
-        )
+        site = await start_site(stack, folder.with_name("site"))
         cluster, application = showcase.cluster, web.Application()
         application.add_routes(showcase.routes())
         targets_url, password = await serve(stack, application), secrets.token_hex(12)

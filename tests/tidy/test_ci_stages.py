@@ -98,6 +98,14 @@ def test_the_default_tier_reports_what_it_leaves_out(run, monkeypatch, changed):
     assert ("console test" in calls) != ("left out the console's unit tests" in result.stdout)
 
 
+@pytest.mark.parametrize(
+    "changed", ["console/src/main.tsx", "molecule/model/operations/promotions.py", "README.md"]
+)
+def test_a_change_to_the_console_or_the_api_tests_every_page(run, monkeypatch, changed):
+    monkeypatch.setenv("CHANGED", changed)
+    assert ("console e2e e2e/walk" in run()[1]) == (changed != "README.md")
+
+
 def test_the_latest_runs_are_kept_and_other_files_are_left_alone(run, tmp_path):
     for name in ("notes", *(f"run-20200101T0000{second:02}Z-old" for second in range(50))):
         (tmp_path / "records" / name).mkdir(parents=True)

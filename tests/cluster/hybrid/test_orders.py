@@ -343,7 +343,8 @@ async def test_a_restored_hub_delivers_a_waiting_pause_and_drops_a_resume(tmp_pa
 
 
 async def audit_trail(hybrid, name):
-    records = reversed((await hybrid.hub.read("audit", target=name))["items"])
+    page = await hybrid.hub.read("audit", target=name)
+    records = sorted(page["items"], key=lambda one: one["at_ms"])
     return [
         (one["action"], one["details"].get("site"), one["outcome"])
         for one in records
