@@ -2,6 +2,7 @@
 
 from types import SimpleNamespace
 from typing import Any
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -148,7 +149,7 @@ async def test_resource_is_told_as_the_node_process_gives_it(
     reads = QueryRouter(
         config=config,
         state=lambda: state,
-        store=SimpleNamespace(records=unused),
+        store=SimpleNamespace(records=unused, payload=AsyncMock(return_value=None)),
         payloads=unused,
         leader=lambda: "n1",
         members=lambda: {"voters": ["n1"], "learners": []},
