@@ -1,9 +1,8 @@
 /** A manager follows the link in a notification on a phone, signs in and decides. */
 
 import { expect, expectAccessible } from "../fixtures";
-import { test } from "./newUser";
+import { PASSWORD, signIn, test } from "./newUser";
 
-const PASSWORD = "a-test-only-password";
 const PROCESS = `molecule: 2
 process: purchase
 owner: shop@example.com
@@ -31,13 +30,6 @@ test("a manager decides from a link", async ({
 }) => {
   test.setTimeout(300_000);
   expectedErrors.push(/40[34].*\/approvals\//);
-  async function signIn(user: string, link: string) {
-    await page.context().clearCookies();
-    await page.goto(link);
-    await page.getByLabel("User").fill(user);
-    await page.getByLabel("Password").fill(PASSWORD);
-    await page.keyboard.press("Enter");
-  }
   const files = {
     "processes/purchase.yaml": PROCESS,
     "connections/chat.yaml": `connection: chat
@@ -77,14 +69,14 @@ routes: {managers: {by: slack, connection: chat, credential: path, group: 0s}}`,
   expect(first.text).not.toContain("DE02");
 
   const approve = page.getByRole("button", { name: "Approve" });
-  await signIn("cy", first.link);
+  await signIn(page, "cy", first.link);
   await expect(page.getByText("You may not see the details")).toBeVisible();
   await expect(approve).toBeDisabled();
   await expect(page.getByRole("main")).not.toContainText("laptop");
   await page.getByLabel("Decide without seeing the details").check();
   await expect(approve).toBeEnabled();
 
-  await signIn("bo", first.link);
+  await signIn(page, "bo", first.link);
   await approve.click();
   await expect(page.getByRole("alert")).toContainText("may not decide");
   await page.getByRole("link", { name: "All approvals" }).click();
@@ -94,7 +86,7 @@ routes: {managers: {by: slack, connection: chat, credential: path, group: 0s}}`,
   await expect(page.getByRole("dialog")).toContainText("DE02120300000000202051");
   await page.screenshot({ path: test.info().outputPath("dialog.png") });
 
-  await signIn("maria", first.link);
+  await signIn(page, "maria", first.link);
   await expect(page.getByText("DE02120300000000202051")).toBeVisible();
   await expectAccessible(page);
   await expect(approve).toBeInViewport({ ratio: 1 });

@@ -3,9 +3,7 @@
 import { globSync } from "node:fs";
 import { expect, expectAccessible } from "../fixtures";
 import { capture, press } from "./fleet";
-import { test } from "./newUser";
-
-const PASSWORD = "a-test-only-password";
+import { PASSWORD, signIn, test } from "./newUser";
 
 test.use({ baseURL: ({ cluster }, use) => use(cluster.url) });
 
@@ -17,13 +15,6 @@ test("a designer's request is deployed only by another user", async ({
 }) => {
   test.setTimeout(240_000);
   expectedErrors.push(/409.*\/promote$/);
-  async function signIn(user: string, address: string) {
-    await page.context().clearCookies();
-    await page.goto(address);
-    await page.getByLabel("User").fill(user);
-    await page.getByLabel("Password").fill(PASSWORD);
-    await page.keyboard.press("Enter");
-  }
   async function ask() {
     await press(page, "Request promotion of orders from dev");
     await expect(page.getByRole("button", { name: "Request approval" })).toBeEnabled();
@@ -41,7 +32,7 @@ test("a designer's request is deployed only by another user", async ({
   await api("/users", { name: "dee", role: "designer", environment: "dev", password: PASSWORD });
   await api("/users", { name: "ann", role: "admin", password: PASSWORD });
 
-  await signIn("dee", "/environments");
+  await signIn(page, "dee", "/environments");
   await expect(page.getByText("Not visible to you")).toBeVisible();
   await expect(page.getByText("In sync")).toHaveCount(0);
   await expectAccessible(page);
@@ -57,7 +48,7 @@ test("a designer's request is deployed only by another user", async ({
   await expect(page.getByRole("link", { name: "Awaits approval" })).toBeVisible();
   await capture(page, "matrix");
 
-  await signIn("ann", request);
+  await signIn(page, "ann", request);
   await press(page, "Approve");
   await page
     .getByRole("dialog")

@@ -66,6 +66,17 @@ export class NewUser {
   }
 }
 
+export const PASSWORD = "a-test-only-password";
+
+/** Open an address as another user, who has the password `PASSWORD`. */
+export async function signIn(page: Page, user: string, address: string) {
+  await page.context().clearCookies();
+  await page.goto(address);
+  await page.getByLabel("User").fill(user);
+  await page.getByLabel("Password").fill(PASSWORD);
+  await page.keyboard.press("Enter");
+}
+
 interface Fixtures {
   cluster: EmptyCluster;
   admin: ReturnType<typeof administrator>;
