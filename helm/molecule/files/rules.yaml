@@ -347,7 +347,8 @@ groups:
       product: molecule
     annotations:
       summary: Processes in {{ $labels.environment }} are on hold after a restore.
-      first: Review them with `molecule cluster held`, then run `molecule cluster release`.
+      first: Review them with `molecule cluster held`, then run `molecule cluster release --all --assume
+        verify`.
       runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
         }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/WorkHeld.md'
   - alert: BackupsOfAnotherCluster

@@ -329,7 +329,8 @@ _PAGES: Final = (
         5 * _MINUTE,
         Threshold("molecule_process_held", 0, without=("process",)),
         "Processes in {environment} are on hold after a restore.",
-        "Review them with `molecule cluster held`, then run `molecule cluster release`.",
+        "Review them with `molecule cluster held`, then run "
+        "`molecule cluster release --all --assume verify`.",
     ),
     Alert(
         "BackupsOfAnotherCluster",
