@@ -4,6 +4,7 @@ from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 from molecule.definition.analysis import step_roles
+from molecule.definition.analysis.record_safety.replaced_items import split_list_of
 from molecule.definition.process.model import OutputMode, StepNode
 from molecule.expression.evaluator.inputs import DOCUMENT
 from molecule.expression.expression import Expression
@@ -44,8 +45,8 @@ def trace(steps: Sequence[StepNode], step: str, path: Path, document: str) -> So
         if not is_certain or origin.output.mode is not OutputMode.REPLACE:
             return None
         step = origin.path
-        if origin.type == "split" and origin.config.has("path") and positions:
-            root, items = _copied(origin.config.expression("path"))
+        if positions and (split := split_list_of(origin)) is not None:
+            root, items = _copied(split.expression)
             if root != DOCUMENT or not (position := positions.pop()).isdecimal():
                 return None
             path, in_parent = path if in_parent else (*items, int(position), *path), False

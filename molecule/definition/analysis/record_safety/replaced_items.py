@@ -26,7 +26,7 @@ class _SplitsList(Protocol):
 
 def connect(steps: Sequence[StepNode], split: StepNode, origin: InputOrigin) -> None:
     """Plan the checks of a step's list, if the step is a `split` among `steps`."""
-    if not (own := _list_of(split)) or split.output.mode is not OutputMode.REPLACE:
+    if not (own := split_list_of(split)) or split.output.mode is not OutputMode.REPLACE:
         return
     writes = list(filter(step_roles.delivers, step_roles.after(steps, split.path)))
     removals = [one for one in _passed(steps, split) if any(_removes(one, x) for x in writes)]
@@ -51,13 +51,14 @@ def connect(steps: Sequence[StepNode], split: StepNode, origin: InputOrigin) -> 
 def checks_by_step(steps: Sequence[StepNode]) -> dict[str, list[SentList]]:
     """Return the checks that must precede some of these steps, by path."""
     checks: dict[str, list[SentList]] = {}
-    for own in filter(None, map(_list_of, step_roles.nested(steps))):
+    for own in filter(None, map(split_list_of, step_roles.nested(steps))):
         for path, check in own.checks.items():
             checks.setdefault(path, []).append(check)
     return checks
 
 
-def _list_of(step: StepNode) -> SplitList | None:
+def split_list_of(step: StepNode) -> SplitList | None:
+    """Return the list that a step splits, if it names one."""
     is_split = step_roles.unpacks(step) and isinstance(step.component, _SplitsList)
     return step.component.split_list if is_split else None
 

@@ -12,6 +12,7 @@ from difflib import get_close_matches
 from typing import Any, Final
 
 from molecule.component.http import problems
+from molecule.component.purposes import Purpose
 from molecule.definition.analysis import request_paths
 from molecule.definition.analysis.request_paths import Path
 from molecule.definition.process.model import StepNode
@@ -63,14 +64,15 @@ def respond(run: Run, failure: Failure) -> None:
 def _is_request(run: Run) -> bool:
     facts = run.facts
     is_whole = not (facts.part_of or facts.begins_at or facts.is_shared) and len(run.inputs) == 1
-    return is_whole and run.process.definition.trigger.type == "http.listen"
+    return is_whole and run.process.definition.trigger.capabilities.serves_api
 
 
 def _faults(node: StepNode, document: Document, failure: Failure) -> tuple[list[Path], str]:
     """Return the paths in a step's input that its error is about, and their problem."""
     details, value = failure.details or {}, document.value
     cause, column = details.get("cause"), details.get("column", "")
-    if failure.code == "invalid" and node.type == "validate" and failure.response:
+    is_check = node.capabilities.purpose is Purpose.CHECK and node.capabilities.typed_settings
+    if failure.code == "invalid" and is_check and failure.response:
         names = decode_response(failure.response)["column"].split(", ")
         return [tuple(name.split(".")) for name in names if name], "is invalid"
     if "expression" in details and _NOT_A_NUMBER.search(failure.message):
