@@ -72,8 +72,8 @@ def test_documented_commands_parse() -> None:
     pages = {path: (ROOT / path).read_text("utf-8") for path in tracked() if path.endswith(".md")}
     typed = {(path, entry) for path, page in pages.items() for entry in block_commands(page)}
     named = {(path, entry) for path, page in pages.items() for entry in inline_commands(page)}
-    # The changelog also names the commands that were removed.
-    named = {(path, entry) for path, entry in named if path != "docs/changelog.md"}
+    # The upgrade steps also name the commands that were removed.
+    named = {(path, entry) for path, entry in named if path != "docs/upgrading/from-0.8.md"}
     # Commands in runbooks and alerts must be complete, so that an operator can paste them.
     on_call = {(path, entry) for path, entry in named if path.startswith("docs/runbooks/")}
     on_call |= {
