@@ -1,7 +1,7 @@
 """Gather the requests that wait at a busy listener, so that they are accepted together.
 
 Invariant: no request waits for a group to fill. It waits only while earlier requests of its
-listener are in progress, and for at most `_HOLD_S`.
+listener are in progress, and for at most `_HOLD_S_MAX`.
 """
 
 import asyncio
@@ -16,7 +16,8 @@ from molecule.wire.v1 import door_pb2 as d
 
 _ALONE_MAX: Final = 3
 """So few concurrent requests would gain too little from each other."""
-_HOLD_S: Final = 0.02
+_HOLD_S_MIN: Final = 0.02
+_HOLD_S_MAX: Final = 0.1
 _BUSY_S: Final = 0.1
 """For this long after a group, the callers that come back together form the next one."""
 
@@ -30,6 +31,11 @@ class _Listener[Result]:
     waiting: _Group[Result] = field(default_factory=list)
     timer: asyncio.Handle | None = None
     busy_until_s: float = 0.0
+    hold_s: float = _HOLD_S_MIN
+    """Half of the time that the last group took to be accepted, within the bounds.
+
+    A saturated cluster is slow to accept groups, and a fixed hold would then send it many small ones.
+    """
 
 
 class RequestGroups[Result]:
@@ -70,7 +76,7 @@ class RequestGroups[Result]:
             if len(listener.waiting) == GROUP_SIZE_MAX:
                 self._release(listener)
             elif listener.timer is None and listener.in_progress:
-                listener.timer = loop.call_later(_HOLD_S, self._release, listener)
+                listener.timer = loop.call_later(listener.hold_s, self._release, listener)
             elif listener.timer is None:
                 listener.timer = loop.call_soon(self._release, listener)
         try:
@@ -96,11 +102,13 @@ class RequestGroups[Result]:
         listener.in_progress += len(group)
         if len(group) > 1 and self._tasks is not None:
             listener.busy_until_s = asyncio.get_running_loop().time() + _BUSY_S
-            self._tasks.create_task(self._run(group))
+            self._tasks.create_task(self._run(listener, group))
         else:
             _deliver(group, [None] * len(group))
 
-    async def _run(self, group: _Group[Result]) -> None:
+    async def _run(self, listener: _Listener[Result], group: _Group[Result]) -> None:
+        now_s = asyncio.get_running_loop().time
+        started_s = now_s()
         try:
             results = await self._accept([request for request, _ in group])
         except (Exception, BrokenInvariant) as error:  # noqa: BLE001  # each caller gets the error
@@ -108,6 +116,7 @@ class RequestGroups[Result]:
                 if not future.done():
                     future.set_exception(error)
         else:
+            listener.hold_s = min(max((now_s() - started_s) / 2, _HOLD_S_MIN), _HOLD_S_MAX)
             _deliver(group, results)
 
 
