@@ -6,6 +6,7 @@ compressed, or if its content type is missing or repeated.
 Invariant: the content digest of a request depends on no header other than the content type.
 """
 
+import functools
 import hashlib
 import re
 from collections.abc import Iterable, Mapping, Sequence
@@ -102,14 +103,19 @@ def parse_content_type(request: RawRequest, *, body_mode: str = "") -> ContentTy
         raise UnsupportedMediaType("the request has more than one content-type header")
     if not headers:
         return ContentType("", "utf-8")
-    head, *parameters = (part.strip().lower() for part in headers[0].split(";"))
+    return _content_type(headers[0])
+
+
+@functools.lru_cache(maxsize=32)
+def _content_type(header: str) -> ContentType:
+    head, *parameters = (part.strip().lower() for part in header.split(";"))
     kind, slash, subtype = head.partition("/")
     if not (slash and kind and subtype and {*kind, *subtype} <= _TOKEN_CHARACTERS):
         raise UnsupportedMediaType(
             "the content-type is not a valid media type such as application/json"
         )
     if head == _MULTIPART_FORM:
-        if (boundary := _BOUNDARY.search(headers[0])) is None:
+        if (boundary := _BOUNDARY.search(header)) is None:
             raise UnsupportedMediaType(f"the content-type {head} must have a boundary parameter")
         return ContentType(head, "utf-8", boundary[1] or boundary[2])
     if kind == "multipart":

@@ -48,7 +48,7 @@ def batch_item(key: str) -> BatchItem | None:
 
 def key_or_batch_created_at_ms(key: str) -> int | None:
     """Return the timestamp in a key or in the key of its batch, or None if there is none."""
-    item = batch_item(key)
+    item = batch_item(key) if "/" in key else None
     return item.created_ms if item is not None else created_at_ms(key)
 
 

@@ -34,7 +34,7 @@ class _Listener[Result]:
     hold_s: float = _HOLD_S_MIN
     """Half of the time that the last group took to be accepted, within the bounds.
 
-    A saturated cluster is slow to accept groups, and a fixed hold would then send it many small ones.
+    A saturated cluster is slow to accept groups, and a fixed hold would send it many small ones.
     """
 
 

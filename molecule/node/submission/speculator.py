@@ -135,18 +135,22 @@ class Speculator:
             name, version
         ):
             return runs
+        new = {
+            at: one for at, one in enumerate(submissions) if one.idempotency_key not in state.keys
+        }
+        # The limits are the same for the whole group, and the commit checks each request.
+        if not new or not submission_commands.is_new_and_admitted(state, new[min(new)], version):
+            return runs
         self._agent.core.pool.record_caller(now_us=boottime_us())
-        request, admitted = w.WorkerRequest(is_listener_request=listener.checked), []
+        request = w.WorkerRequest(is_listener_request=listener.checked)
         digest = _fill_order(request.shared.order, state, first, version)
-        for at, one in enumerate(submissions):
-            if submission_commands.is_new_and_admitted(state, one, version):
-                request.shared.requests.add(
-                    execution=one.execution, input=one.input.inline, trace=one.trace
-                )
-                admitted.append(at)
+        for one in new.values():
+            request.shared.requests.add(
+                execution=one.execution, input=one.input.inline, trace=one.trace
+            )
         reply = await self._ask(worker, request, self._limits.speculative_run_ms_max)
         self._group_backoffs.record_group(name, version, reply)
-        for at, result in zip(admitted, reply.shared, strict=False):
+        for at, result in zip(new, reply.shared, strict=False):
             if not result.HasField("end"):
                 continue
             self._on_run("completed")
