@@ -40,7 +40,7 @@ STEP_FIELDS: Final = frozenset(
 """The fields that every operation step has, and that an input therefore cannot be named."""
 RECORD: Final = "record"
 """The entry of a `binding` that names the record type from which the operation was derived."""
-ACTIONS: Final = ("list", "get", "find", "create", "update", "delete")
+ACTIONS: Final = ("list", "get", "find", "create", "update", "save", "delete")
 """The steps that a profile's record type can have."""
 FIELD_SCHEMAS: Final[Mapping[str, Mapping[str, Any]]] = {
     **{name: {"type": name} for name in ("string", "integer", "number", "boolean")},
@@ -219,6 +219,15 @@ class Declared:
     """The typed inputs of an operation and their nested values, in the form of `fields`."""
     decimals: str | None = None
     """The form in which a value is sent if its source declares it as a decimal."""
+    record: str = ""
+    """The name of the record type."""
+    actions: frozenset[str] = frozenset()
+    search_fields: tuple[str, ...] = ()
+    """The only fields by which `find` can search. It is empty if they are not limited."""
+    record_types: Mapping[str, Declared] = field(default_factory=dict, repr=False, compare=False)
+    """All record types of the profile, which the fields' `refers_to` and `record` name."""
+    as_children: Config | None = None
+    """The settings of the record type as the lines of another record."""
 
 
 class ProfileProtocol(Protocol):

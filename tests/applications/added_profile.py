@@ -12,6 +12,7 @@ from molecule.definition.imported import catalog, connector_file, profile_connec
 from molecule.model.settings.connection_gate_policy import NO_GATE
 from molecule.worker.runtime.opened_process import OpenedProcess
 from tests.applications.peer import Peer, Record
+from tests.fakes.load_history import LoadHistory
 from tests.fakes.loads import Load
 
 
@@ -81,6 +82,7 @@ class AddedProfile:
         secrets = {f"{name}-{k}": value for k, value in (credentials or peer.credentials).items()}
         assert secrets.keys() == new.credentials.keys()
         self._credentials = _Credentials(secrets)
+        self._history = LoadHistory()
 
     def has(self, record: str, action: str) -> bool:
         """Return whether the record type has a step such as `create`."""
@@ -90,7 +92,9 @@ class AddedProfile:
         """Return an execution of these steps. Further `connections` are as for `Load`."""
         own = {self.name: (self.file.protocol, json.dumps(self.environment))}
         text = f"steps: {json.dumps(steps)}\n"
-        load = Load(text, {**own, **(connections or {})}, *inputs, files=self.files)
+        # A `save` step keeps its locks in the cluster.
+        new_load = self._history.load if '.save"' in text else Load
+        load = new_load(text, {**own, **(connections or {})}, *inputs, files=self.files)
         # Idempotency keys derive from the execution's ID, and an application may remember them.
         load.execution = f"e{uuid.uuid4().hex}"
         load.packages.opened = _Opened(load.packages.opened.process)

@@ -14,6 +14,7 @@ from typing import Any, Final
 import pytest
 
 from molecule.definition.imported.profile_sections import fields_of
+from molecule.definition.imported.record_operations import search_fields
 from molecule.model.errors import StepError
 from tests.applications.added_profile import AddedProfile
 from tests.applications.peer import Record, Sample
@@ -47,6 +48,7 @@ class RecordChecks:
             "find": self._find,
             "create": self._create,
             "update": self._update,
+            "save": self._save,
             # The list's many records would slow the checks above down.
             "list": self._list,
             "delete": self._delete,
@@ -107,6 +109,26 @@ class RecordChecks:
         assert self._mapped(updated) != self._mapped(stored)
         self._assert_shows(updated, self._mapped(stored) | _leaves(self.sample.change))
         await self._clear(updated)
+
+    async def _save(self) -> None:
+        before, values, key = await self._stored(), self._new_values(), self.sample.key
+        if key not in (search_fields(self._settings) or [key]):
+            return
+        match = {key: values.pop(key)}
+
+        async def saved(values: Record) -> Record:
+            document = {"key": match, "fields": _nested(values)}
+            await self._run("save", document, match="${key}", values="${fields}")
+            after = await self._stored()
+            (new_id,) = after.keys() - before.keys()
+            self._assert_shows(after[new_id], values | match)
+            return after[new_id]
+
+        created = await saved(values)
+        comparable = {k: x for k, x in values.items() if k not in self.sample.create_only}
+        assert await saved(comparable) == created
+        if self._has("update"):
+            await saved(_leaves(self.sample.change))
 
     async def _clear(self, stored: Record) -> None:
         """Write null to each changed field. The application must empty it, or refuse."""

@@ -115,6 +115,15 @@ def nested_value(values: Values, name: str) -> Any:
     return values[name] if name in values else _nested(values, name.split("."))
 
 
+def leaves(values: Mapping[str, Any], prefix: str = "") -> dict[str, Any]:
+    """Return nested values under dotted names, so that setting them keeps their siblings."""
+    result: dict[str, Any] = {}
+    for name, value in values.items():
+        is_nested = isinstance(value, dict) and value and not any("." in key for key in value)
+        result |= leaves(value, f"{prefix}{name}.") if is_nested else {prefix + name: value}
+    return result
+
+
 def _nested(values: Values, path: list[str]) -> Any:
     value: Any = values
     for name in path:

@@ -25,6 +25,7 @@ from molecule.connector_base.http.profile_records import (
     cursor_settings,
     selected_fields,
 )
+from molecule.connector_base.http.saving.step import SAVE_SPEC, RecordSave
 from molecule.connector_base.http.stored_values import StoredValues, is_checked
 from molecule.connector_base.support import saved_cursors
 from molecule.connectors.odata import urls
@@ -75,6 +76,8 @@ class ODataProfiles:
 
     def spec(self, operation: ApiOperation) -> Spec:
         """Return the step's options."""
+        if operation.binding.get("action") == "save":
+            return SAVE_SPEC
         generic, action = (
             cast("Spec", _generic(operation).spec),
             operation.binding.get("action", ""),
@@ -91,6 +94,8 @@ class ODataProfiles:
 
     def build(self, operation: ApiOperation, declared: Declared, config: Config) -> Operation:
         """Create the generic operation with the profile's settings."""
+        if operation.binding.get("action") == "save":
+            return RecordSave(operation, declared, config, ODataSide)
         has_cursor = operation.binding.get("action") == "list" and config.has("cursor")
         generic = IncrementalQuery if has_cursor else _generic(operation).build
         own = _RecordStep if RECORD in operation.binding else _OperationStep

@@ -37,10 +37,12 @@ _CONNECTION: Final = {
 _CREDENTIAL: Final = dict.fromkeys(("title", "description"), str)
 _QUESTION: Final = {**_CREDENTIAL, "example": object, "default": object, "pattern": str}
 _FIELD: Final = {
-    **dict.fromkeys(("type", "title", "description", "utc_as"), str),
+    **dict.fromkeys(("type", "title", "description", "utc_as", "record"), str),
     **dict.fromkeys(("read_only", "write_only", "required", "html"), bool),
     **dict.fromkeys(("enum", "decimal_members"), list),
     "empty": object,
+    "refers_to": str,
+    "replaced": bool,
 }
 _PARAMETER: Final = {**_CREDENTIAL, "required": bool, "default": object, "example": object}
 _KEY: Final = dict.fromkeys(("header", "query", "format"), str)

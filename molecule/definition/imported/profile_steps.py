@@ -6,10 +6,15 @@ from typing import Any
 
 from molecule.component.config import Config
 from molecule.component.contract import Operation
-from molecule.component.imported_api import RECORD, ApiOperation, Declared, Profile
+from molecule.component.imported_api import ACTIONS, RECORD, ApiOperation, Declared, Profile
 from molecule.component.registry import Registry
 from molecule.component.spec import Spec
-from molecule.definition.imported import input_fields, profile_sections, profile_settings
+from molecule.definition.imported import (
+    input_fields,
+    profile_sections,
+    profile_settings,
+    record_operations,
+)
 from molecule.model.errors import InvalidConfig
 
 
@@ -59,6 +64,10 @@ class ProfileSteps:
         settings = profile_settings.with_literal_params(profile_settings.of_record(record), params)
         fields = self._protocol.settings(operation)
         declared = profile_sections.params_of(record)
+        record_operations.check_references(self._profile, name)
+        has_action = partial(
+            record_operations.has_action, record, is_odata=self._profile.protocol == "odata"
+        )
         return Declared(
             profile_settings.compiled(settings, fields, self._engine, f"records.{name}"),
             profile_sections.declared_fields(record),
@@ -70,6 +79,18 @@ class ProfileSteps:
             record.get("get") is not False,
             empty=record.get("empty"),
             decimals=record.get("decimals"),
+            record=name,
+            actions=frozenset(filter(has_action, ACTIONS)),
+            search_fields=tuple(record_operations.search_fields(record)),
+            record_types=self._records,
+            as_children=profile_settings.compiled(
+                profile_sections.with_defaults(settings, own),
+                fields,
+                self._engine,
+                f"records.{name}.as_children",
+            )
+            if (own := record.get("as_children"))
+            else None,
         )
 
     def _operation(self, operation: ApiOperation, where: str) -> Declared:

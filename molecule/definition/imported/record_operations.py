@@ -13,7 +13,9 @@ from molecule.component.imported_api import (
     Profile,
 )
 from molecule.definition.imported.profile_sections import fields_of, params_of
+from molecule.definition.syntax.findings import did_you_mean
 from molecule.model.effect import Effect
+from molecule.model.errors import InvalidConfig
 
 _READS: Final = ("list", "get", "find")
 _SUMMARIES: Final = {
@@ -22,6 +24,7 @@ _SUMMARIES: Final = {
     "find": "{}: search, and output each record that is found.",
     "create": "{}: add a record.",
     "update": "{}: change the given fields of a record.",
+    "save": "{}: create or update a record by its key, and look up its references by their codes.",
     "delete": "{}: delete a record.",
 }
 
@@ -46,6 +49,13 @@ def of(profile: Profile) -> dict[str, ApiOperation]:
 
 def has_action(record: Mapping[str, Any], action: str, *, is_odata: bool) -> bool:
     """Return whether a record type has a request. Deleting is never assumed."""
+    if action == "save":
+        needed = (has_action(record, one, is_odata=is_odata) for one in ("create", "get"))
+        return (
+            record.get("save") is not False
+            and _can_look_up(record, is_odata=is_odata)
+            and all(needed)
+        )
     if action in record:
         return record[action] is not False
     if is_odata or action == "delete":
@@ -53,6 +63,35 @@ def has_action(record: Mapping[str, Any], action: str, *, is_odata: bool) -> boo
     if action == "create":
         return "list" in record and _method(record, "list") == "GET"
     return action in ("get", "update") and "item" in record
+
+
+def _can_look_up(record: Mapping[str, Any], *, is_odata: bool) -> bool:
+    """Return whether a search by known fields shows for certain if a record exists."""
+    is_side = record.get("sync") is not False and all(
+        has_action(record, one, is_odata=is_odata) for one in ("list", "get", "find")
+    )
+    if is_odata or not is_side:
+        return is_side
+    source, find = _source(record, "find"), record["find"]
+    is_partial = isinstance(find, dict) and find.get("partial")
+    names_fields = bool(search_fields(record)) or _mentions(source, "match")
+    return names_fields and not (is_partial or _mentions(source, "parent"))
+
+
+def check_references(profile: Profile, name: str) -> None:
+    """Raise `InvalidConfig` unless `save` can look up each `refers_to` of a record type."""
+    for field, declared in fields_of(profile.records[name]).items():
+        if (target := declared.get("refers_to")) is None:
+            continue
+        if (other := profile.records.get(target)) is None:
+            problem = f"is no record type; {did_you_mean(target, profile.records)}"
+        elif "${" in str(other.get("entity_set")):
+            problem = "must not have a parameter in its `entity_set`"
+        elif not _can_look_up(other, is_odata=profile.protocol == "odata"):
+            problem = "needs `list`, `get` and a `find` that names its fields"
+        else:
+            continue
+        raise InvalidConfig(f"records.{name}.fields.{field}.refers_to: {target} {problem}")
 
 
 def search_fields(record: Mapping[str, Any]) -> list[str]:
@@ -77,6 +116,8 @@ def _method(record: Mapping[str, Any], action: str) -> str:
 def _effect(record: Mapping[str, Any], action: str, *, is_odata: bool) -> Effect:
     if action in _READS:
         return Effect.PURE
+    if action == "save":
+        return Effect.IDEMPOTENT
     if declared := record.get("effects", {}).get(action):
         return Effect(declared)
     if is_odata:
@@ -93,6 +134,13 @@ def _inputs(record: Mapping[str, Any], action: str, *, is_odata: bool) -> dict[s
     if action in ("create", "update"):
         schema = _schema(fields_of(record), action=action)
         inputs["values"] = Input(schema, description="Fields to write. Defaults to the document.")
+    if action == "save":
+        doc = "The business key: the fields that identify the record, with their values."
+        inputs["match"] = Input({"type": "object"}, required=True, description=doc)
+        doc = "Fields to write. A reference is an ID, or a code such as `{email: ...}`."
+        inputs["values"] = Input(
+            _schema(fields_of(record), action=action), required=True, description=doc
+        )
     if action in ("update", "delete") and (is_odata or record.get("version")):
         inputs["version"] = Input(
             description="Version that the record must still have. Defaults to any version."
@@ -122,7 +170,8 @@ def _source(record: Mapping[str, Any], action: str) -> str:
     """Return the text of the settings from which an action's requests are built."""
     parts = [record.get("headers"), record.get("entity_set")]
     # A write may read the record first.
-    for name in (action,) if action in (*_READS, "create") else (action, "get"):
+    names = (action,) if action in (*_READS, "create") else (action, "get")
+    for name in ("find", "get", "create", "update") if action == "save" else names:
         request = record.get(name)
         parts.append(request)
         if not (isinstance(request, str) or (isinstance(request, dict) and "path" in request)):
@@ -150,8 +199,15 @@ def _schema(fields: Mapping[str, Mapping[str, Any]], *, action: str) -> dict[str
         schema = dict(FIELD_SCHEMAS[field.get("type", "any")])
         if "type" in schema:
             types = schema["type"] if isinstance(schema["type"], list) else [schema["type"]]
-            schema["type"] = [*types, "null"]
+            # One object stands for a code, or for a list with one item.
+            is_object = action == "save" and not field.keys().isdisjoint(("refers_to", "record"))
+            schema["type"] = [*types, *["object"] * is_object, "null"]
         if text := field.get("description") or field.get("title"):
+            schema["description"] = text
+        if action == "save" and "refers_to" in field:
+            text = (
+                f"Refers to `{field['refers_to']}`, by an ID or by a map of fields to search for."
+            )
             schema["description"] = text
         if "enum" in field and action != "get":
             schema["enum"] = [*field["enum"], None]

@@ -14,6 +14,7 @@ from molecule.component.spec import Field, Spec
 from molecule.connector_base.http import empty_filters, profile_templates, stored_values
 from molecule.connector_base.http.profile_records import CHANGES, OPTIONAL, PAGES_MAX
 from molecule.connector_base.http.responses import body_errors
+from molecule.connector_base.http.saving.step import SAVE_SPEC, RecordSave
 from molecule.connectors.http.paginate import HttpPaginate
 from molecule.connectors.http.profiles import checks, requests
 from molecule.connectors.http.profiles.lists import ProfileList
@@ -21,6 +22,7 @@ from molecule.connectors.http.profiles.records import RecordGet, RecordWrite
 from molecule.connectors.http.request import HttpRequest
 from molecule.connectors.http.sync.lines import CHILD_SETTINGS
 from molecule.connectors.http.sync.settings import SETTINGS
+from molecule.connectors.http.sync.side import RestSide
 
 _FILTERS: Final = Field.texts("Further names that a step's `query` may have.", required=False)
 _LIST_STYLES: Final = Field.text_map("How each query parameter takes several values.")
@@ -70,6 +72,8 @@ class HttpProfiles:
     def check(self, operation: ApiOperation, declared: Declared) -> None:
         """Check the requests of a step."""
         ListStyles(declared.settings.text_map("list_styles"))
+        if operation.binding.get("action") == "save":
+            return  # It sends the requests of the other actions.
         if RECORD in operation.binding:
             checks.check_record(operation, declared.settings)
         else:
@@ -80,6 +84,8 @@ class HttpProfiles:
     def spec(self, operation: ApiOperation) -> Spec:
         """Return the step's options."""
         action = operation.binding.get("action", "")
+        if action == "save":
+            return SAVE_SPEC
         is_paged = action in ("list", "find") or "by" in operation.binding
         options = _OPTIONS.get(action, _PAGED if is_paged else {})
         options = stored_values.FIELDS if action in ("create", "update") else options
@@ -97,6 +103,8 @@ class HttpProfiles:
         action = operation.binding.get("action", "")
         if action in ("list", "find") or "by" in operation.binding:
             return ProfileList(operation, declared, config)
+        if action == "save":
+            return RecordSave(operation, declared, config, RestSide)
         if not action:
             return requests.ProfileRequest(operation, declared, config)
         return (RecordGet if action == "get" else RecordWrite)(operation, declared, config)

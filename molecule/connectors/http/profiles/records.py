@@ -11,6 +11,7 @@ from molecule.component.contract import CallContext, NormalizesRequests, Reply, 
 from molecule.component.data_flow import READS_ONE
 from molecule.component.imported_api import ApiOperation, Declared
 from molecule.component.mappings.empty_fields import for_update
+from molecule.component.sync.readers import leaves
 from molecule.component.sync.sides import (
     PartlyWritten,
     SideFields,
@@ -264,7 +265,7 @@ class RecordWrite(_RecordStep, standard=True):
         if self._has_version and self._version:
             expected = with_values(current.values, {self._version: inputs["version"]})
             current = current._replace(values=expected)
-        return SyncWrite(self._kind, _leaves(values) if self._write.replaces else values, current)
+        return SyncWrite(self._kind, leaves(values) if self._write.replaces else values, current)
 
     async def perform(self, client: Http, request: Request, call: CallContext) -> Reply:
         """Send the write, and return the record or as much of it as the response holds."""
@@ -358,7 +359,7 @@ class RecordWrite(_RecordStep, standard=True):
             raise StepError(message, error_class=ErrorClass.TRANSIENT_DEFINITE, error_code="stale")
         if call.may_repeat and self._kind is WriteKind.UPDATE:
             current = await self._current(client, request, call)
-            wanted = _leaves(request.body["inputs"]["values"])
+            wanted = leaves(request.body["inputs"]["values"])
             wanted.pop(self._version or "", None)
             if current and all(value_at(current.values, k) == v for k, v in wanted.items()):
                 return self._reply(request, current, "already updated")
@@ -386,15 +387,6 @@ def _keeps_deleted_records(get: Endpoint | None) -> bool:
 def _scope(inputs: Mapping[str, Any]) -> dict[str, Any]:
     """Return the inputs that every request of a step can read."""
     return {name: inputs[name] for name in ("params", "parent") if name in inputs}
-
-
-def _leaves(values: Mapping[str, Any], prefix: str = "") -> dict[str, Any]:
-    """Return nested values under dotted names, so that setting them keeps their siblings."""
-    result: dict[str, Any] = {}
-    for name, value in values.items():
-        is_nested = isinstance(value, dict) and value and not any("." in key for key in value)
-        result |= _leaves(value, f"{prefix}{name}.") if is_nested else {prefix + name: value}
-    return result
 
 
 def _not_found(request: Request, advice: str = "") -> StepError:

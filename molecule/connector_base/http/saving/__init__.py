@@ -1,0 +1,1 @@
+"""The `save` step of a profile's record types, which works through the sides of a sync."""

@@ -1,1 +1,0 @@
-"""Runs the real applications that the peers use."""
