@@ -131,16 +131,17 @@ def _inputs(record: Mapping[str, Any], action: str, *, is_odata: bool) -> dict[s
     inputs, source = {}, _source(record, action)
     if action in ("get", "update", "delete"):
         inputs["record_id"] = Input(required=True, description="ID of the record.")
-    if action in ("create", "update"):
-        schema = _schema(fields_of(record), action=action)
-        inputs["values"] = Input(schema, description="Fields to write. Defaults to the document.")
     if action == "save":
         doc = "The business key: the fields that identify the record, with their values."
-        inputs["match"] = Input({"type": "object"}, required=True, description=doc)
-        doc = "Fields to write. A reference is an ID, or a code such as `{email: ...}`."
-        inputs["values"] = Input(
-            _schema(fields_of(record), action=action), required=True, description=doc
+        inputs["match"] = Input(
+            {"type": "object"},
+            required=True,
+            description=doc,
+            binding={"fields": search_fields(record)},
         )
+    if action in ("create", "update", "save"):
+        schema = _schema(fields_of(record), action=action)
+        inputs["values"] = Input(schema, description="Fields to write. Defaults to the document.")
     if action in ("update", "delete") and (is_odata or record.get("version")):
         inputs["version"] = Input(
             description="Version that the record must still have. Defaults to any version."
@@ -201,7 +202,9 @@ def _schema(fields: Mapping[str, Mapping[str, Any]], *, action: str) -> dict[str
             types = schema["type"] if isinstance(schema["type"], list) else [schema["type"]]
             # One object stands for a code, or for a list with one item.
             is_object = action == "save" and not field.keys().isdisjoint(("refers_to", "record"))
-            schema["type"] = [*types, *["object"] * is_object, "null"]
+            if is_object:  # A form offers the first type.
+                types = [*types, "object"] if "array" in types else ["object", *types]
+            schema["type"] = [*types, "null"]
         if text := field.get("description") or field.get("title"):
             schema["description"] = text
         if action == "save" and "refers_to" in field:

@@ -214,6 +214,12 @@ async def test_a_list_of_objects_is_updated_only_if_the_application_replaces_it(
     assert ("declare `replaced: true`" in outcome.error, erp.writes) == (True, [])
 
 
+async def test_the_values_default_to_the_document(erp):
+    steps = "steps: [{id: a, type: erp.products.save, connection: erp, match: {sku: '${sku}'}}]"
+    await erp.save({"sku": "TEA", "price": 4}, {"sku": "CUP", "price": 2}, steps=steps)
+    assert erp.rows("products", "sku", "price") == [("TEA", 4), ("POT", None), ("CUP", 2)]
+
+
 async def test_an_odata_record_is_updated_with_its_etag():
     item = {"id": "5b1f6c1e-0000-4000-8000-000000000001", "Name": "Tea", "@odata.etag": 'W/"1"'}
     step = "type: app.items.save, match: {Name: Tea}, values: {Until: null}, output: replace"

@@ -49,7 +49,6 @@ class RecordSave(CoreCapabilities, standard=True):
 
     effect = Effect.IDEMPOTENT
     default_output = "keep"
-    data_flow = READS_ONE
     reapplies_writes = True
 
     def __init__(
@@ -61,6 +60,8 @@ class RecordSave(CoreCapabilities, standard=True):
         self._runs: dict[tuple[str, int], RunMemory] = {}
         self._latest_type: RecordType | None = None
         self._fields.check_writable(config)
+        self.sends_document = not config.has("values")
+        self.data_flow = replace(READS_ONE, reads_document=self.sends_document)
         match = self._inputs.templates["match"]
         if isinstance(match.shape, dict):
             self._check_key(match.shape)
@@ -85,11 +86,12 @@ class RecordSave(CoreCapabilities, standard=True):
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Evaluate the key and the values. Codes are looked up later, so that a repair does too."""
-        names = context.names
-        inputs = self._inputs.of(
-            for_update(document, self._inputs.templates["values"], names), names
-        )
+        document = for_update(document, self._inputs.templates.get("values"), context.names)
+        inputs = self._inputs.of(document, context.names)
         match, values = inputs["match"], inputs["values"]
+        if self.sends_document:
+            values, decimals = document.value, self._inputs.decimals
+            values = decimals.written(values, document.declared) if decimals else values
         empty_filters.check_match(codes := _without_creation(match))
         if not isinstance(values, dict):
             problem = f"must be a map of fields, got {format_value(values)}"

@@ -28,6 +28,7 @@ from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.security.credential_store import Credentials
 from tests.adapters.node.access.callers import user
 from tests.adapters.node.one_node import WITHIN_S
+from tests.connectors.profiles import erp
 
 SECRET = "s3cret-key-of-the-shop"
 POST = "{id: it, type: http.request, connection: shop, method: POST, path: /orders}"
@@ -241,6 +242,31 @@ async def test_a_write_is_sent_once_and_exactly_as_it_was_shown(api, shop):
     assert len(await replay(api, body, sent)) == 2
     again = (await run_step(api, body))["request"]["headers"]
     assert again["Idempotency-Key"] != headers["Idempotency-Key"]
+
+
+@pytest.mark.usefixtures("services")
+async def test_a_record_is_saved_only_after_a_confirmation(api):
+    await create(api)
+    step = (
+        "{id: it, type: erp.orders.save, connection: erp, match: {number: '${id}'}, output: "
+        "replace, values: {lines: [{product: {sku: TEA}}]}}"
+    )
+    async with erp.running() as server:
+        files = {
+            "connectors/erp.yaml": erp.PROFILE,
+            "connections/erp.yaml": "connection: erp\nconnector: http\n",
+            "environments/dev.yaml": "environment: dev\nconnections:\n"
+            f"  erp: {{base_url: '{server.url}'}}\n",
+        }
+        body = draft(files, step)
+        preview = await run_step(api, body)
+        assert (preview["state"], server.requests) == ("NEEDS_CONFIRMATION", [])
+        assert '"sku":"TEA"' in preview["request"]["content"]
+        sent = await send(api, body, preview, model=StepRun)
+
+    assert (server.rows("orders", "number"), len(server.rows("lines"))) == ([("1",)], 1)
+    assert sent["documents"][0]["lines"][0]["product"] == server.tea
+    assert len(await replay(api, body, sent)) == 1
 
 
 @pytest.mark.usefixtures("services")
