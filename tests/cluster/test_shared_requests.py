@@ -1,6 +1,7 @@
 """Concurrent requests to a real node get what they would get one at a time, and share its work."""
 
 import asyncio
+import contextlib
 import json
 import random
 import re
@@ -178,7 +179,7 @@ class Response:
 class Lab:
     def __init__(self, site, database, session):
         self.site, self.database, self._session = site, database, session
-        (self.node,) = site.nodes
+        self.node, *_ = site.nodes
 
     async def send(self, request):
         url = f"{self.site.nodes[self.node].url}/in/{servers.ENVIRONMENT}/{request.path}"
@@ -232,11 +233,11 @@ class Lab:
         return (await self.database.run(f"SELECT * FROM {table} ORDER BY id"))[0]
 
 
-@pytest_asyncio.fixture(scope="module", loop_scope="session")
-async def running(tmp_path_factory):
+@contextlib.asynccontextmanager
+async def started(folder, nodes):
     async with (
         postgresql_server.running() as database,
-        BenchCluster(tmp_path_factory.mktemp("shared"), Layout(nodes=1)) as site,
+        BenchCluster(folder, Layout(nodes=nodes)) as site,
     ):
         await database.run(*SCHEMA.strip().split(";\n"))
         password = servers.password_file(database.folder, postgresql_server.PASSWORD)
@@ -248,6 +249,12 @@ async def running(tmp_path_factory):
             lab = Lab(site, database, session)
             await lab.send_all([Request("one-durable/1")] * 8, callers=4)
             yield lab
+
+
+@pytest_asyncio.fixture(scope="module", loop_scope="session")
+async def running(tmp_path_factory):
+    async with started(tmp_path_factory.mktemp("shared"), nodes=1) as lab:
+        yield lab
 
 
 @pytest_asyncio.fixture(loop_scope="session")
@@ -442,6 +449,17 @@ async def test_a_locked_row_holds_up_no_other_request(lab):
 
 @pytest.mark.parametrize("fault", ["worker", "node", "database"])
 async def test_a_fault_loses_and_doubles_nothing(lab, fault):
+    await send_through(lab, fault)
+
+
+async def test_the_loss_of_a_leader_loses_and_doubles_nothing(tmp_path):
+    async with started(tmp_path, nodes=3) as lab:
+        lab.node = await lab.site.leader()
+        responses = await send_through(lab, "leader")
+        assert any([await lab.was_shared(one.execution) for one in responses[100:200]])
+
+
+async def send_through(lab, fault):
     bodies = [
         {"event": f"{fault} {n}", "id": n % 100, "total": n, "version": n} for n in range(300)
     ]
@@ -466,6 +484,9 @@ async def test_a_fault_loses_and_doubles_nothing(lab, fault):
             lab.site.kill(lab.node)
             await lab.site.until_gone(lab.node)
             await lab.site.start(lab.node)
+        elif fault == "leader":
+            lab.site.kill(lab.node)
+            lab.node = next(name for name in lab.site.nodes if name != lab.node)
         else:
             await lab.database.kill()
             await lab.database.start()
@@ -481,3 +502,4 @@ async def test_a_fault_loses_and_doubles_nothing(lab, fault):
         len({one.execution for one in responses}) == after["COMPLETED"] - before["COMPLETED"] == 300
     )
     assert await lab.rows("together") == [(n % 100, f"tag {n}", n, n) for n in range(200, 300)]
+    return responses
