@@ -567,7 +567,7 @@ groups:
       product: molecule
     annotations:
       summary: Node {{ $labels.peer }} is down.
-      first: Start it again. If it is gone for good, run `molecule cluster leave {{ $labels.peer }}`.
+      first: Start it again. If it is gone for good, run `molecule cluster leave {{ $labels.peer }} --dead`.
       runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
         }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/NodeDown.md'
   - alert: ProcessPaused

@@ -490,7 +490,7 @@ _TICKETS: Final = (
         10,
         Threshold("molecule_node_down", 0),
         "Node {peer} is down.",
-        "Start it again. If it is gone for good, run `molecule cluster leave {peer}`.",
+        "Start it again. If it is gone for good, run `molecule cluster leave {peer} --dead`.",
         muted_in_maintenance=True,
     ),
     Alert(
