@@ -1,7 +1,7 @@
 """Install the servers and system tools that the tests and examples use.
 
-Programs from conda-forge, npm and PyPI go into `.servers`. Debian packages change the machine, so
-they are installed only with --system.
+Programs from conda-forge, npm, PyPI and Debian's unstable suite go into `.servers`. Other Debian
+packages change the machine, so they are installed only with --system.
 """
 
 import argparse
@@ -162,10 +162,84 @@ class Singer:
         _run(["env", *variables, *command, *pins])
 
 
+@dataclass(frozen=True, slots=True)
+class Unstable:
+    """Packages of Debian's unstable suite, unpacked without their dependencies or scripts."""
+
+    folder: str
+    packages: tuple[str, ...]
+
+    def is_installed(self, servers: Path) -> bool:
+        return (servers / self.folder / "usr").exists()
+
+    def install(self, servers: Path) -> None:
+        (prefix := servers / self.folder).mkdir(parents=True, exist_ok=True)
+        with tempfile.TemporaryDirectory(dir=prefix) as name:
+            work = Path(name).resolve()
+            (work / "lists" / "partial").mkdir(parents=True)
+            (work / "sources.list").write_text(f"deb {_debian_mirror()} unstable main\n")
+            # With its own sources and state, apt leaves those of the machine alone.
+            settings = {
+                "Dir::Etc::SourceList": work / "sources.list",
+                "Dir::Etc::SourceParts": "-",
+                "Dir::State::Lists": work / "lists",
+                "Dir::State::status": os.devnull,
+                "Dir::Cache": work,
+            }
+            apt = ["env", "-C", str(work), "apt-get", "-qq"]
+            apt += [f"-o{key}={value}" for key, value in settings.items()]
+            _run([*apt, "update"])
+            _run([*apt, "download", *self.packages])
+            for package in work.glob("*.deb"):
+                _run(["dpkg-deb", "--extract", str(package), str(work / "root")])
+            (work / "root" / "usr").rename(prefix / "usr")
+
+
+def _debian_mirror() -> str:
+    """Return the address from which this machine's apt gets Debian's main archive."""
+    command = ["apt-get", "indextargets", "--format", "$(REPO_URI)", "Label: Debian"]
+    if shutil.which(command[0]):
+        listed = subprocess.run(command, capture_output=True, text=True, check=False).stdout
+        if mirrors := listed.split():
+            return mirrors[0]
+    raise InstallError("apt knows no Debian mirror. On Debian, run:\n  sudo apt-get update")
+
+
+@dataclass(frozen=True, slots=True)
+class Odoo:
+    """Debian's Odoo with its libraries from PyPI, and a database that the tests copy."""
+
+    program: Unstable
+    libraries: tuple[str, ...]
+
+    def is_installed(self, servers: Path) -> bool:
+        return (servers / self.program.folder / "template").exists()
+
+    def install(self, servers: Path) -> None:
+        if not SERVERS["postgresql"].is_installed(servers):
+            raise InstallError("Odoo needs PostgreSQL. Run:\n  ./dev servers --system postgresql")
+        if not self.program.is_installed(servers):
+            self.program.install(servers)
+        uv = [sys.executable, "-m", "uv", "--quiet"]
+        prefix = str((servers / self.program.folder / "venv").resolve())
+        # Odoo does not run on the project's Python yet.
+        _run([*uv, "venv", "--allow-existing", "--python", "/usr/bin/python3", prefix])
+        _run([*uv, "pip", "install", "--compile-bytecode", "--python", prefix, *self.libraries])
+        _run(["env", "-C", str(ROOT), sys.executable, "-m", "tests.applications.servers.odoo"])
+
+
+_ODOO_LIBRARIES: Final = (
+    *("asn1crypto", "babel", "cbor2", "chardet", "cryptography", "docutils", "freezegun"),
+    *("geoip2", "gevent", "idna", "jinja2", "libsass", "lxml", "lxml-html-clean", "num2words"),
+    *("ofxparse", "openpyxl", "passlib", "pillow", "polib", "psutil", "psycopg2-binary"),
+    *("pyopenssl", "pypdf2==2.12.1", "pyserial", "python-dateutil", "python-magic"),
+    *("python-stdnum", "pytz", "pyusb", "qrcode", "reportlab", "requests", "rjsmin", "vobject"),
+    *("werkzeug==3.0.1", "xlrd", "xlsxwriter", "xlwt", "zeep"),
+)
 _NODE: Final = Conda("nodejs=26", "node", "node26")
 """Several npm packages need a newer Node.js than Debian has."""
 
-SERVERS: Final[dict[str, Debian | Conda | Npm | Pypi | Singer | Wheel]] = {
+SERVERS: Final[dict[str, Debian | Conda | Npm | Odoo | Pypi | Singer | Unstable | Wheel]] = {
     "apache2-bin": Debian("/usr/sbin/apache2"),
     "chromium-headless-shell": Debian("/usr/bin/chromium-headless-shell"),
     "dovecot-imapd": Debian("/usr/lib/dovecot/imap"),
@@ -187,6 +261,7 @@ SERVERS: Final[dict[str, Debian | Conda | Npm | Pypi | Singer | Wheel]] = {
     "openssh-server": Debian("/usr/sbin/sshd"),
     "pgbouncer": Debian("/usr/sbin/pgbouncer"),
     "php-cli": Debian("/usr/bin/php"),
+    "php-mysql": Debian("/usr/lib/php/*/mysqli.so"),
     "postgresql": Debian("/usr/lib/postgresql/*/bin/initdb"),
     "prometheus": Debian("/usr/bin/promtool"),
     "prometheus-alertmanager": Debian("/usr/bin/amtool"),
@@ -215,6 +290,9 @@ SERVERS: Final[dict[str, Debian | Conda | Npm | Pypi | Singer | Wheel]] = {
     "krb5": Pypi("krb5", "0.10.0"),
     "mock-edi": Pypi("mock-edi", "0.9.0"),
     "tryton": Pypi("trytond-sale", "8.2.0"),
+    "odoo": Odoo(Unstable("odoo", ("odoo-19",)), _ODOO_LIBRARIES),
+    # WooCommerce needs a newer WordPress than Debian's stable suite has.
+    "wordpress-newest": Unstable("wordpress", ("wordpress", "libphp-phpmailer", "php-getid3")),
     "chdb": Pypi("chdb", "4.6.0"),
     "trino": Conda("trino-server=434", "java", "trino"),  # for its Java Iceberg 1.4.2
     "azurite": Npm("azurite", ("azurite@3.37.0",)),
@@ -252,7 +330,8 @@ _ON_REQUEST: Final = (
     "chdb",
     "trino",
     *("redmine", "redmine-sqlite"),
-    *("wordpress", "php-cli"),
+    "odoo",
+    *("wordpress", "wordpress-newest", "php-cli", "php-mysql"),
     *("gssapi", "krb5", "krb5-admin-server", "krb5-kdc", "libkrb5-dev"),
 )
 """Large programs that only a soak test, a `check_*.py` file or a pattern needs, and Kerberos."""

@@ -258,7 +258,13 @@ def follow_the_quick_start(reader):
         f"```yaml\n# {path.relative_to(folder)}\n{path.read_text('utf-8')}```\n"
         for path in folder.rglob("*.yaml")
     )
-    page += f"```sh\n{commands.replace('docs/quickstart', '.')}sqlite3 {file} {query}\n```\n"
+    for written, local in (
+        ("docs/quickstart", "."),
+        ("https://127.0.0.1:7443", "$URL"),
+        (".molecule/", "../.molecule/"),
+    ):
+        commands = commands.replace(written, local)
+    page += f"```sh\n{commands}sqlite3 {file} {query}\n```\n"
     reader.follow(page=f"{page}```text\n{'|'.join(map(str, ast.literal_eval(shown)))}\n```\n")
 
 

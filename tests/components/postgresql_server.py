@@ -7,6 +7,7 @@ import asyncio
 import contextlib
 import os
 import shutil
+import signal
 import subprocess
 import tempfile
 from collections.abc import AsyncIterator, Iterator
@@ -79,6 +80,13 @@ class Server:
             await servers.kill(self.process)
             self.process = None
 
+    async def stop(self) -> None:
+        """Shut the server down, so that a copy of its data needs no recovery."""
+        assert self.process is not None
+        self.process.send_signal(signal.SIGINT)
+        await self.process.wait()
+        self.process = None
+
     @contextlib.contextmanager
     def frozen(self) -> Iterator[None]:
         """Suspend the server, so that connections stay open but get no response."""
@@ -126,9 +134,13 @@ class Server:
 
 @asynccontextmanager
 async def running(
-    *, wal_level: str = "replica", programs: Path | None = None, options: tuple[str, ...] = ()
+    *,
+    wal_level: str = "replica",
+    programs: Path | None = None,
+    options: tuple[str, ...] = (),
+    copy_of: Path | None = None,
 ) -> AsyncIterator[Server]:
-    """Yield a new server. Skips the test if PostgreSQL is not installed."""
+    """Yield a server that is new, or has a copy of a data directory. Skips without PostgreSQL."""
     programs = programs or find_programs()
     if programs is None:
         pytest.skip("PostgreSQL is not installed (Debian: postgresql)")
@@ -137,6 +149,22 @@ async def running(
     folder = Path(tempfile.mkdtemp(prefix="molecule-postgresql-"))
     if os.geteuid() == 0:
         shutil.chown(folder, "postgres", "postgres")
+    if copy_of is None:
+        await _initialize(folder, programs)
+    else:
+        shutil.copytree(copy_of, folder / "data")
+        for path in folder.rglob("*"):
+            os.chown(path, folder.stat().st_uid, -1)
+    server = Server(folder, free_port(), programs, wal_level=wal_level, options=options)
+    try:
+        await server.start()
+        yield server
+    finally:
+        await server.kill()
+        shutil.rmtree(folder, ignore_errors=True)
+
+
+async def _initialize(folder: Path, programs: Path) -> None:
     password_file = folder / "word"
     password_file.write_text(PASSWORD)
     password_file.chmod(0o644)
@@ -151,13 +179,6 @@ async def running(
     )
     output, _ = await initdb.communicate()
     assert initdb.returncode == 0, output.decode()
-    server = Server(folder, free_port(), programs, wal_level=wal_level, options=options)
-    try:
-        await server.start()
-        yield server
-    finally:
-        await server.kill()
-        shutil.rmtree(folder, ignore_errors=True)
 
 
 @asynccontextmanager

@@ -77,6 +77,7 @@ MAY_NAME_OLD_RELEASES = (
     "molecule/migrations/",
     "molecule/cluster/rules/replay_table.py",
     "docs/changelog.md",
+    "docs/upgrading/from-0.8.md",
     "docs/upgrading/older-releases.md",
     "docs/internals/reliability.md",  # Each recorded run names the version that it measured.
 )

@@ -16,7 +16,6 @@ from molecule.expression.template import Template
 from molecule.model.naming.ids import EffectKey
 
 STEPS = 12
-_ROOT = "srv/outbox"
 _WITHIN_S = 60.0
 
 
@@ -33,7 +32,7 @@ class OutboxScript:
     def check(self, folder: Path, started: int, done: int) -> None:
         """Verify each file, then repeat the interrupted write as a retried step would."""
         for step in range(1, STEPS + 1):
-            path = folder / _ROOT / _name(step)
+            path = folder / _name(step)
             exists = path.exists()
             require(exists or step > done, f"{_name(step)} is missing")
             written = {_name(one) for one in range(1, started + 1)}
@@ -42,7 +41,7 @@ class OutboxScript:
             )
             require(not exists or path.read_bytes() == _body(step), f"{_name(step)} is incomplete")
         asyncio.run(_write(folder, started or 1))
-        path = folder / _ROOT / _name(started or 1)
+        path = folder / _name(started or 1)
         require(path.read_bytes() == _body(started or 1), "repeating the interrupted write failed")
 
 
@@ -58,7 +57,7 @@ def _body(step: int) -> bytes:
 
 
 async def _write(folder: Path, step: int) -> None:
-    settings = {"root": str(folder / _ROOT), "file_bytes_max": 1 << 20, "record_bytes_max": 1 << 20}
+    settings = {"root": str(folder), "file_bytes_max": 1 << 20, "record_bytes_max": 1 << 20}
     client = File(Config(settings), str)
     path = Template(_name(step), "path", fixed=True)
     fields = {"path": path, "content": None, "format": "bytes", "charset": "utf-8", "layout": None}

@@ -17,7 +17,6 @@ from typing import Final, Protocol
 from molecule.component.spec import Field
 from molecule.connector_base.file.directories import (
     PinnedFolder,
-    make_root,
     sync_parents,
 )
 from molecule.connector_base.support.node_files import NODE
@@ -103,12 +102,29 @@ class RootFolder:
         return NODE.checked((self.resolve(folder) if folder else self.real_root) / last)
 
     def create_folder(self, resolved: Path) -> PinnedFolder:
-        """Return the folder of a resolved path. Create it and the root if they are missing."""
+        """Return the folder of a resolved path, and create it if it is missing."""
         try:
             return PinnedFolder(resolved.parent)
         except FileNotFoundError:
-            make_root(self.real_root)
+            self.require_root("root")
             return PinnedFolder(resolved.parent, create=True)
+
+    def require_root(self, setting: str) -> Path:
+        """Return the real root. Raises `StepError` if it is missing.
+
+        The root is never created, because that would replace an unmounted share by a local folder.
+        """
+        root = self.real_root
+        try:
+            root.stat()
+        except FileNotFoundError:
+            raise StepError(
+                f"the folder {self.root} does not exist on this node; create or mount it on every "
+                f"node, or correct the connection's `{setting}`",
+                error_class=ErrorClass.PERMANENT,
+                error_code="not_found",
+            ) from None
+        return root
 
     def sync_entry(self, resolved: Path) -> None:
         """Make the name of a resolved path durable."""

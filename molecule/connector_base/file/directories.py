@@ -84,19 +84,10 @@ def _try_renameat2(source: Path, target: Path) -> bool:
     raise OSError(error_number, os.strerror(error_number))
 
 
-def make_root(root: Path) -> None:
-    """Create the root of a connection and any missing parents durably."""
-    missing = [folder for folder in (root, *root.parents) if not folder.exists()]
-    for folder in reversed(missing):
-        folder.mkdir(exist_ok=True)
-        sync_folder(folder.parent)
-
-
 def sync_parents(path: Path, root: Path) -> None:
     """Sync each directory from the file's parent up to `root`.
 
-    An earlier attempt may have created any of them. The entry of `root` itself is synced when it is
-    created.
+    An earlier attempt may have created any of them.
     """
     for folder in path.parents:
         sync_folder(folder)

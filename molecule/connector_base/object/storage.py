@@ -20,7 +20,6 @@ from molecule.connector_base.object.bucket import (
 )
 from molecule.connector_base.object.providers import store_options
 from molecule.connector_base.support.target_errors import missing_library, not_open
-from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.settings.outbound_list import Destination
 
@@ -110,16 +109,8 @@ class Storage:
             path = "/".join(filter(None, (address.bucket, address.prefix, name)))
             return f"{address.kind}://{path}"
         try:
-            root = self._folder.real_root
-            root.stat()
+            root = self._folder.require_root("url")
             return str(self._folder.resolve(name) if name else root)
-        except FileNotFoundError:
-            raise StepError(
-                f"the folder {self.url} does not exist on this node; create or mount it on every "
-                "node, or correct the connection's `url`",
-                error_class=ErrorClass.PERMANENT,
-                error_code="not_found",
-            ) from None
         except OSError as error:
             raise folders.as_step_error(error, str(error.filename)) from None
 

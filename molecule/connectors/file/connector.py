@@ -29,7 +29,7 @@ from molecule.model.settings.outbound_list import Destination
         search_terms=("disk", "directory", "local"),
         summary="A local or mounted folder on the node.",
         fields={
-            "root": Field.text("Absolute path of the folder."),
+            "root": Field.text("Absolute path of the folder, which must exist."),
             **SIZE_LIMIT_FIELDS,
         },
         addresses=("root",),

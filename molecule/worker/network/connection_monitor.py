@@ -102,7 +102,7 @@ class ConnectionMonitor:
             if is_once and key not in self._verdicts and key in self.suspected():
                 await self._await_verdict(key)
             connection = opened.process.connections[name]
-            # Without its mount, a write would succeed on the local disk.
+            # Another node may have the mount that this one lacks.
             if reach_tests.is_folder(connection) and await reach_tests.is_root_missing(
                 connection, _CHECK_S
             ):

@@ -150,3 +150,12 @@ async def test_an_error_body_is_no_table(tmp_path: Path, body: str, per: str) ->
     await live(tmp_path, cluster, a_trigger(per=per))
     assert names(tmp_path) == ["done/flights-2.csv", "failed/flights-1.csv"]
     assert len(cluster.executions) == 1
+
+
+async def test_a_watch_does_not_create_a_root_that_has_vanished(tmp_path):
+    folder = LocalFolder(tmp_path / "share")
+    with pytest.raises(FileNotFoundError):
+        await folder.move("orders.csv", "done/orders.csv", None)
+    with pytest.raises(FileNotFoundError):
+        await folder.write("failed/orders.csv.error", b"")
+    assert list(tmp_path.iterdir()) == []

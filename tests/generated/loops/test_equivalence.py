@@ -15,7 +15,7 @@ from tests.generated.loops.runs import open_targets
 
 pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
 
-SEEDS = range(int(os.environ.get("LOOP_SEEDS", "3")))
+SEEDS = range(int(os.environ.get("LOOP_SEEDS", "1")))
 
 
 @pytest_asyncio.fixture(

@@ -48,11 +48,11 @@ class LocalFolder:
 
     async def write(self, name: str, content: bytes) -> None:
         """Write a file under a temporary name, then rename it."""
-        await asyncio.to_thread(_write, self._root / name, content)
+        await asyncio.to_thread(_write, self._root, name, content)
 
     async def move(self, name: str, to: str, version: FileVersion | None) -> None:
         """Rename a file immediately after checking that it is unchanged."""
-        await asyncio.to_thread(_move, self._root / name, self._root / to, version)
+        await asyncio.to_thread(_move, self._root, name, to, version)
 
     async def delete(self, name: str) -> None:
         """Delete a file if it exists."""
@@ -120,9 +120,16 @@ def _delete(path: Path) -> None:
     NODE.checked(path).unlink(missing_ok=True)
 
 
-def _write(path: Path, content: bytes) -> None:
-    NODE.checked(path)
+def _destination(root: Path, name: str) -> Path:
+    """Return the path of a new file, and create its folders. A missing root is an error."""
+    path = NODE.checked(root / name)
+    root.stat()
     path.parent.mkdir(parents=True, exist_ok=True)
+    return path
+
+
+def _write(root: Path, name: str, content: bytes) -> None:
+    path = _destination(root, name)
     partial = path.with_name(f"{path.name}.part")
     with partial.open("wb") as out:
         out.write(content)
@@ -132,10 +139,9 @@ def _write(path: Path, content: bytes) -> None:
     sync_folder(path.parent)
 
 
-def _move(path: Path, to: Path, version: FileVersion | None) -> None:
-    NODE.checked(path)
-    NODE.checked(to)
-    to.parent.mkdir(parents=True, exist_ok=True)
+def _move(root: Path, name: str, new_name: str, version: FileVersion | None) -> None:
+    path = NODE.checked(root / name)
+    to = _destination(root, new_name)
     if version is not None and _stat(path) != version:
         raise FileChanged
     try:

@@ -116,14 +116,13 @@ async def test_a_stalled_request_is_interrupted_only_if_it_may_be_repeated(
 
 
 @pytest.mark.parametrize("exists_elsewhere", [False, True])
-async def test_a_missing_root_is_created_only_if_no_node_has_it(tmp_path, exists_elsewhere):
+async def test_a_missing_root_is_never_created(tmp_path, exists_elsewhere):
     root = tmp_path / "share"
     steps = "steps: [{id: save, type: file.write, connection: target, path: order.json}]"
     load = Load(steps, {"target": ("file", f"{{root: {root}}}")})
     end = await attempt(load, moves=exists_elsewhere)
-    assert (end, root.exists()) == (
-        ("rerouted", False) if exists_elsewhere else ("COMPLETED", True)
-    )
+    assert (end, root.exists()) == ("rerouted" if exists_elsewhere else "FAILED", False)
+    assert exists_elsewhere or f"the folder {root} does not exist" in load.node.ended.error
 
 
 def test_a_test_that_times_out_in_a_busy_worker_proves_nothing(monkeypatch):

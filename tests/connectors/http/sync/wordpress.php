@@ -1,8 +1,8 @@
 <?php
 // Installs or serves Debian's WordPress, with its files in the current folder and no configuration
-// under /etc. The environment has DATABASE, PASSWORD and SITE.
+// under /etc. The environment has CODE, DATABASE, PASSWORD and SITE.
 
-define('ABSPATH', '/usr/share/wordpress/');
+define('ABSPATH', getenv('CODE') . '/');
 define('WP_CONTENT_DIR', getcwd());
 define('DB_HOST', getenv('DATABASE'));
 define('DB_NAME', 'shop');

@@ -11,6 +11,7 @@ from tests.connectors import mariadb_server, programs
 from tests.ports import free_port
 
 _SCRIPT = str(Path(__file__).with_name("wordpress.php"))
+_DEBIAN = Path("/usr/share/wordpress")
 
 
 class WordPress:
@@ -22,8 +23,9 @@ class WordPress:
         login = {"auth": {"type": "basic", "user": "editor"}, "credential": "env:WORDPRESS"}
         self.connection = ("http", json.dumps({"base_url": self._url, "tls": "off", **login}))
 
-    async def request(self, method, path, **body):
-        async with self._session.request(method, self._url + path, json=body) as response:
+    async def request(self, method, path, api="wp/v2", /, **body):
+        url = f"{self.site}/wp-json/{api}{path}"
+        async with self._session.request(method, url, json=body) as response:
             assert response.ok, await response.text()
             return await response.json()
 
@@ -40,16 +42,16 @@ class WordPress:
 
 
 def is_installed():
-    return Path("/usr/share/wordpress").exists() and bool(programs.path_of("php"))
+    return _DEBIAN.exists() and bool(programs.path_of("php"))
 
 
 @asynccontextmanager
-async def running(folder):
+async def running(folder, wordpress=_DEBIAN):
     """Run a site without posts."""
     async with AsyncExitStack() as stack:
         database, port = await stack.enter_async_context(mariadb_server.running()), free_port()
         site = f"http://127.0.0.1:{port}"
-        php = ["env", f"DATABASE=127.0.0.1:{database.port}", f"SITE={site}"]
+        php = ["env", f"DATABASE=127.0.0.1:{database.port}", f"SITE={site}", f"CODE={wordpress}"]
         php += [f"PASSWORD={mariadb_server.PASSWORD}", "php", "-d", "opcache.enable_cli=1"]
         installer = await asyncio.create_subprocess_exec(
             *php, _SCRIPT, stdout=asyncio.subprocess.PIPE, cwd=folder

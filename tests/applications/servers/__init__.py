@@ -1,0 +1,1 @@
+"""Runs the real applications that the peers use."""
