@@ -173,6 +173,7 @@ class DraftRun:
                 "target": effect.target,
                 "key": effect.key,
                 "sent": effect.sent,
+                **({"types": dict(effect.types)} if effect.types else {}),
             }
             for effect in result.effects
         )

@@ -66,6 +66,8 @@ class RecordedEffect:
     """The key of a value that was put into a queue or key table."""
     body: Any = None
     """The request's body as it is, whereas `sent` is decoded for display."""
+    types: FieldTypes = field(default_factory=dict)
+    """The declared types of the fields that were sent."""
 
 
 @dataclass(slots=True)
@@ -367,7 +369,11 @@ def _effect_of(item: PerformRequest) -> RecordedEffect:
     step, request = item.step, item.request
     if step.type not in _STORING_STEPS:
         return RecordedEffect(
-            step.path, request.target, request_content(request), body=request.body
+            step.path,
+            request.target,
+            request_content(request),
+            body=request.body,
+            types=request.types,
         )
     body = request.body
     return RecordedEffect(

@@ -72,6 +72,7 @@ class RunEffect(Shape):
     target: str
     key: str
     sent: Any
+    types: dict[str, str] | None = None
 
 
 class RunDocument(Shape):

@@ -1,6 +1,6 @@
 """The `sql.describe` operation, which lists the tables of a database or the columns of a table."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
 from molecule.component.capabilities import CoreCapabilities
@@ -31,7 +31,8 @@ OWN_TABLES: Final = frozenset({"molecule_effects", "molecule_answers", "molecule
             "table": Field.text(
                 "Table whose columns to list. The output is `{columns: [{name, type, nullable, "
                 "key}]}`, which is empty for a missing table. A column that the database always "
-                "computes also has `generated: true`. Without `table`, the output is `{tables}`.",
+                "computes also has `generated: true`, and one that every new row must state has "
+                "`required: true`. Without `table`, the output is `{tables}`.",
                 required=False,
             )
         },
@@ -119,6 +120,7 @@ def _columns(connection: "Connection", table: str) -> list[dict[str, Any]]:
             "key": column["name"] in key,
         }
         | ({"generated": True} if _is_generated(column) else {})
+        | ({"required": True} if _is_required(connection, column, key) else {})
         for column in columns
     ]
 
@@ -129,6 +131,15 @@ def _type_name(connection: "Connection", type_: "TypeEngine[Any]") -> str:
     name = "" if isinstance(type_, NullType) else type_.compile(connection.dialect).lower()
     # Oracle's DATE has a time of day, unlike that of any other database.
     return "timestamp(0)" if (connection.dialect.name, name) == ("oracle", "date") else name
+
+
+def _is_required(connection: "Connection", column: Mapping[str, Any], key: Sequence[str]) -> bool:
+    """Return whether the database refuses a new row that leaves the column out."""
+    is_filled = column.get("default") is not None or column.get("autoincrement") is True
+    if connection.dialect.name == "sqlite":
+        is_filled |= [column["name"]] == list(key) and str(column["type"]) == "INTEGER"  # The rowid
+    is_optional = column["nullable"] and column["name"] not in key
+    return not (is_optional or is_filled or "identity" in column or "computed" in column)
 
 
 def _is_generated(column: Mapping[str, Any]) -> bool:

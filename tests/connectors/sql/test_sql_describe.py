@@ -31,8 +31,8 @@ async def test_tables_and_columns_are_listed(target):  # noqa: F811 - a fixture
         found = {name: (await step(client, "describe", {}, table=name))[0] for name in tables}
     assert all(each["columns"] for each in found.values())
     assert [tuple(column.values()) for column in found["parts"]["columns"]][1:] == [
-        ("b", "varchar(9)", False, True),
-        ("price", found["parts"]["columns"][2]["type"], False, False),
+        ("b", "varchar(9)", False, True, True),
+        ("price", found["parts"]["columns"][2]["type"], False, False, True),
         ("note", "text", True, False),
     ]
     assert found["parts"]["columns"][2]["type"] in ("numeric(8, 2)", "decimal(8, 2)")
@@ -50,6 +50,19 @@ async def test_a_column_that_takes_no_value_is_marked(target):  # noqa: F811 - a
         ((columns,),) = map(dict.values, await step(client, "describe", {}, table="t"))
     marked = [column["name"] for column in columns if column.get("generated")]
     assert marked == (["twice", "a"] if is_postgresql else ["twice"])
+
+
+async def test_only_a_column_that_the_database_cannot_fill_is_required(target):  # noqa: F811 - a fixture
+    key = "serial" if "postgresql:" in target.settings else "integer AUTO_INCREMENT"
+    key = "integer" if "sqlite" in target.settings else key
+    await target.run("DROP TABLE t")
+    await target.run(
+        f"CREATE TABLE t (id {key} NOT NULL PRIMARY KEY, sku text NOT NULL, note text, "
+        "qty int NOT NULL DEFAULT 0)"
+    )
+    async with opened(target.settings) as client:
+        ((columns,),) = map(dict.values, await step(client, "describe", {}, table="t"))
+    assert [column["name"] for column in columns if column.get("required")] == ["sku"]
 
 
 @pytest.mark.parametrize(("dialect", "name"), [(oracle, "timestamp(0)"), (postgresql, "date")])

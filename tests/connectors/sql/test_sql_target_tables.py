@@ -50,6 +50,30 @@ async def test_created_columns_hold_every_kind_of_value(db):
     assert stored | {"share": float(stored["share"]), "huge": Decimal(stored["huge"])} == row
 
 
+@pytest.mark.parametrize(("kind", "more"), [("insert", {}), ("upsert", {"match": ["id"]})])
+async def test_stated_types_decide_the_columns_whatever_the_first_values_are(db, kind, more):
+    await db.run("DROP TABLE t")
+    types = {"id": "bigint", "price": "numeric", "zip": "text", "qty": "bigint", "day": "date"}
+    settings = {"table": "t", "create": True, "column_types": types, **more}
+    first = {"id": 1, "price": "10.50", "zip": 1067, "qty": 1, "other": "x"}
+    async with opened(db.settings) as client:
+        await step(client, kind, first, **settings)
+        await step(client, kind, {"id": 2, "price": "9", "zip": "0a", "qty": 1.5}, **settings)
+        if "sqlite" not in db.settings:
+            async with refused("price"):
+                await step(client, kind, {"id": 3, "price": "n/a"}, **settings)
+    assert await db.run("SELECT id, price, zip, qty, day, other FROM t ORDER BY price") == [
+        (2, 9, "0a", 1.5, None, None),
+        (1, 10.5, "1067", 1, None, "x"),
+    ]
+
+
+async def test_an_unknown_stated_type_is_refused(db):
+    async with opened(db.settings) as client:
+        with pytest.raises(Exception, match="int; drop is not a known type for id"):
+            await step(client, "insert", {"id": 1}, table="t", column_types={"id": "int; drop"})
+
+
 async def test_match_becomes_a_primary_key_that_tells_similar_strings_apart(db):
     await db.run("DROP TABLE t")
     keys = [{"a": text, "b": "x"} for text in ("e", "E", "é", "e ")]

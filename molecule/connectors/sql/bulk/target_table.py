@@ -23,6 +23,7 @@ from molecule.connectors.sql.bulk.postgresql.writes import traits_query
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.dialects.base import (
     ColumnType,
+    check_column_name,
     check_table_name,
     missing_table,
     split_table_name,
@@ -30,12 +31,12 @@ from molecule.connectors.sql.dialects.base import (
 from molecule.connectors.sql.dialects.postgresql.dialect import Postgresql
 from molecule.connectors.sql.dialects.postgresql.pipeline import pipeline_of
 from molecule.connectors.sql.schema import column_names
-from molecule.connectors.sql.schema.column_types import Guess, combine
+from molecule.connectors.sql.schema.column_types import Guess, combine, from_stated
 from molecule.connectors.sql.schema.table_editor import TableEditor
 from molecule.connectors.sql.schema.widening import OwnType
 from molecule.data.rows.row_batches import Rows
 from molecule.model.effect import ErrorClass
-from molecule.model.errors import StepError
+from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.naming import execution_ids
 from molecule.model.types.exact_number import SAFE_INTEGER_MAX
 
@@ -48,6 +49,10 @@ FIELDS: Final = {
         "that fit the values. These columns widen when later values need it. An upsert's `match` "
         "becomes the primary key."
     ),
+    "column_types": Field.text_map(
+        "The [types](../connectors/sql.md#stating-the-column-types) that the columns get when the "
+        "step creates them, such as `price: numeric(12,2)`. A new table has every listed column."
+    ).added_in("0.9.0"),
     "new_columns": Field.choice(
         "How to treat fields that the table has no column for: `fail` the document, `add` the "
         "columns, or `ignore` the fields.",
@@ -86,10 +91,19 @@ class TargetTable:
     version: str = ""
     """The field that `source_version` names."""
     takes_only_keys: bool = False
+    column_types: tuple[tuple[str, str], ...] = ()
 
     @classmethod
     def of(cls, config: Config, key: Sequence[str] = (), version: str = "") -> "TargetTable":
         """Read `table` and the `FIELDS` of a step."""
+        column_types = config.text_map("column_types")
+        for name, type_ in column_types.items():
+            check_column_name(name, "column_types")
+            if from_stated(type_) is None:
+                raise InvalidConfig(
+                    f"column_types: {type_} is not a known type for {name}; use one such as text, "
+                    "bigint, numeric(12,2), boolean, date, timestamp, timestamptz or jsonb"
+                )
         return cls(
             check_table_name(config.text("table")),
             tuple(dict.fromkeys(key)),
@@ -97,6 +111,7 @@ class TargetTable:
             config.text("new_columns"),
             config.text("rounding"),
             version,
+            column_types=tuple(column_types.items()),
         )
 
     @asynccontextmanager
@@ -201,7 +216,13 @@ class TargetTable:
         is_new = all(name in plan.own and plan.own[name].load == load for name in plan.columns)
         adds = self.new_columns == "add" or is_new
         is_case_sensitive = plan.editor is not None and plan.editor.is_case_sensitive
-        columns, pairs = dict.fromkeys(plan.columns), dict[tuple[str, str], None]()
+        stated = {
+            name: own for name, type_ in self.column_types if (own := OwnType.stated(type_, load))
+        }
+        if len(rows) and not plan.columns:
+            plan.added |= stated
+        columns = dict.fromkeys([*plan.columns, *plan.added])
+        pairs = dict[tuple[str, str], None]()
         for fields in tables.shapes(rows):
             resolved = column_names.resolve(fields, columns)
             for name in fields:
@@ -217,7 +238,10 @@ class TargetTable:
             values = rows.columns[source] if rows.columns else rows.as_column().field(source)
             changes = plan.widened if name in plan.own else plan.added
             current = changes.get(name) or plan.own.get(name)
-            needed = OwnType.of(values, load) if current is None else current.widened(values, load)
+            if changes is plan.added and name in stated and current in (None, stated[name]):
+                needed = stated[name].for_new_column(values)
+            else:
+                needed = current.widened(values, load) if current else OwnType.of(values, load)
             if needed != current:
                 changes[name] = needed
 

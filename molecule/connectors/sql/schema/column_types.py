@@ -211,6 +211,13 @@ def from_declared(declared: str) -> Spellings | None:
     return _NAMES.get(name)
 
 
+def from_stated(stated: str) -> Spellings | None:
+    """Return the type that a step's `column_types` names, if that is a known one."""
+    spellings = from_declared(stated)
+    # Without a precision, the column is the one that fractions get, which SQLite keeps as numbers.
+    return _DECIMAL if spellings == _LONG_DECIMAL else spellings
+
+
 def exactly_declared(declared: str) -> Spellings | None:
     """Work like `from_declared`, but keep each of PostgreSQL's built-in types as it is."""
     general = from_declared(declared)

@@ -18,7 +18,9 @@ from molecule.model.types import field_types
 from molecule.model.types.field_types import CALCULATED, Family
 from molecule.model.types.inference import Values
 
-_COMMENT: Final = re.compile(r"molecule: (guessed|copied) ([a-z0-9_ ,()\[\]]+), load ([0-9a-f]+)")
+_COMMENT: Final = re.compile(
+    r"molecule: (guessed|copied|stated) ([a-z0-9_ ,()\[\]]+), load ([0-9a-f]+)"
+)
 _LITERAL: Final = re.compile(r"-?(?:0|[1-9][0-9]{0,99})(?:\.[0-9]{1,99})?|true|false")
 _INTEGER_DIGITS: Final = {"smallint": 5, "integer": 10, "bigint": 19}
 _AS_VALUES: Final = {
@@ -26,6 +28,7 @@ _AS_VALUES: Final = {
     Family.INTEGER: Guess.INTEGER,
     Family.FLOAT: Guess.FRACTION,
 }
+_FRACTIONAL: Final = (Guess.DECIMAL, Guess.FRACTION, Guess.LONG_DECIMAL)
 _CHAINS: Final = (tuple(_INTEGER_DIGITS), ("real", "double precision"), ("date", "timestamp"))
 
 
@@ -38,6 +41,8 @@ class OwnType:
     spellings: Spellings
     load: str
     """Identifies the execution that created the column."""
+    is_stated: bool = False
+    """Whether the step's `column_types` chose the type, so that no value may change its kind."""
 
     @classmethod
     def of(cls, column: Column, load: str) -> OwnType:
@@ -48,6 +53,14 @@ class OwnType:
         return cls(guess, guess.spellings, load)
 
     @classmethod
+    def stated(cls, name: str, load: str) -> OwnType | None:
+        """Return the type that `column_types` names, if that is a known one."""
+        spellings = column_types.from_stated(name)
+        if spellings == Guess.JSON.spellings:  # Such a column holds any value, and never widens.
+            return cls(Guess.JSON, spellings, load)
+        return spellings and cls(spellings.postgresql, spellings, load, is_stated=True)
+
+    @classmethod
     def parse(cls, comment: str) -> OwnType | None:
         """Reverse `comment`, or return None for any other comment."""
         parts = _COMMENT.fullmatch(comment)
@@ -56,7 +69,7 @@ class OwnType:
         if parts[1] == "guessed":
             guess = next((one for one in Guess if one == parts[2]), None)
             return None if guess is None else cls(guess, guess.spellings, parts[3])
-        return cls.copied(parts[2], parts[3])
+        return (cls.stated if parts[1] == "stated" else cls.copied)(parts[2], parts[3])
 
     @classmethod
     def copied(cls, declared: str, load: str) -> OwnType | None:
@@ -68,11 +81,18 @@ class OwnType:
     def comment(self) -> str:
         """The column's comment, which needs no escaping."""
         origin = "guessed" if isinstance(self.name, Guess) else "copied"
-        return f"molecule: {origin} {self.name}, load {self.load}"
+        return f"molecule: {'stated' if self.is_stated else origin} {self.name}, load {self.load}"
 
     def guessed(self, guess: Guess) -> OwnType:
         """Return this column with another guessed type."""
         return replace(self, name=guess, spellings=guess.spellings)
+
+    def for_new_column(self, column: Column) -> OwnType:
+        """Return this stated type for a column's first values, which may declare the same."""
+        given = column_types.from_declared(column.declared)
+        if given and given.postgresql == self.spellings.postgresql:
+            return OwnType.of(column, self.load)
+        return self.widened(column, self.load)
 
     def widened(self, column: Column, load: str) -> OwnType:
         """Return a type that also holds these values, or this type if there is none."""
@@ -81,6 +101,11 @@ class OwnType:
         if isinstance(self.name, Guess):
             return self.guessed(_wider_guess(self.name, column, is_new=load == self.load))
         given, family = column_types.from_declared(column.declared), field_types.parse(self.name)[0]
+        if self.is_stated:
+            name = _wider_declared(self.name, given.postgresql) if given else self.name
+            if family is Family.INTEGER and not given and _has_fractions(column):
+                name = "numeric"
+            return OwnType.stated(name, self.load) or self
         is_untyped = (
             given is None and load == self.load and column_types.guess(column) != Guess.NULL
         )
@@ -95,6 +120,11 @@ class OwnType:
         name = _wider_declared(self.name, given.postgresql) if given else self.name
         spellings = column_types.exactly_declared(name) or self.spellings
         return OwnType(spellings.postgresql, spellings, self.load)
+
+
+def _has_fractions(column: Column) -> bool:
+    numbers = [one for one in map(_parse_literal, column.values) if not isinstance(one, str)]
+    return column_types.guess_of_numbers(Column(numbers)) in _FRACTIONAL
 
 
 def _wider_guess(current: Guess, column: Column, *, is_new: bool) -> Guess:
