@@ -24,7 +24,8 @@ class NewEnvironmentBody(ExplainedBody):
 
     environment: str
     kind: Literal["development", "production"] = Field(
-        description="`development` turns on `record_documents` and `draft_writes`."
+        description="`development` turns on `record_documents` and `draft_writes`. "
+        "`production` sets the condition `deployer` of the promotion rule."
     )
 
 

@@ -14,7 +14,7 @@ from molecule.client import routes
 from molecule.client.routes import Route
 
 _LIMITS: Final = ("running", "backlog", "rate", "storage_bytes")
-_CONDITIONS: Final = ("approval", "tests", "lint", "owner")
+_CONDITIONS: Final = ("approval", "tests", "lint", "owner", "deployer")
 _Reason = Annotated[str, Parameter(help="Reason, which is recorded in the audit log.")]
 
 
@@ -53,12 +53,17 @@ def promotion(
     owner: Annotated[
         bool | None, Parameter(negative="--no-owner", help="Require an owner for each process.")
     ] = None,
+    deployer: Annotated[
+        bool | None,
+        Parameter(negative="--no-deployer", help="Require approval of a designer's changes."),
+    ] = None,
     clear: Annotated[bool, Parameter(help="Remove the conditions that are not named.")] = False,
     reason: _Reason = "",
     shared: CommonOptions = SHARED,
 ) -> None:
     """Change the conditions for deploying to an environment."""
     body = {"approval": approval, "tests": tests, "lint": lint, "owner": owner}
+    body["deployer"] = deployer
     cleared = dict.fromkeys(_CONDITIONS * clear, False)
     _update(environment, routes.SET_PROMOTION_RULE, cleared, body, reason=reason, shared=shared)
 

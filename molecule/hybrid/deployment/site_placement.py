@@ -63,7 +63,7 @@ class SitePlacement:
         ):
             return ReachReply()
         # A site that reviews deployments does not connect to hosts that it has not reviewed.
-        is_reviewed = state.access.get(promotion_rules.RULES.name, environment) is not None
+        is_reviewed = promotion_rules.rule_of(state, environment) is not None
         may_probe = (
             request.may_probe and context.residency.settings.allow_control and not is_reviewed
         )

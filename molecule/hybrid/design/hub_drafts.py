@@ -60,7 +60,7 @@ class HubDrafts:
         environment = call.name.partition("/")[0]
         policy.require_somewhere(actor, call.operation.permission, environment)
         self._require_attached(environment, call.credentials.site)
-        live_tasks.require_unguarded(self._context.state(), environment)
+        live_tasks.require_unguarded(self._context.state(), actor, Resource(environment))
         await credential_delivery.wait(self._context.calls, environment, call.credentials.site)
         return await send(call.arguments, await self._draft(actor, call, environment, files))
 

@@ -6,6 +6,8 @@ Invariant: a draft runs only where the hub could deploy it now without a review 
 from collections.abc import Mapping
 from typing import Any
 
+from molecule.access.grants import Resource
+from molecule.access.policy import Actor, ActorKind
 from molecule.hybrid.deployment import site_policy
 from molecule.hybrid.feature_interface import HybridContext
 from molecule.model.errors import Forbidden
@@ -45,7 +47,8 @@ def _require_deployable(context: HybridContext, environment: str) -> None:
         state, context.residency, environment, is_regulated=is_regulated
     ):
         raise Forbidden(f"the site does not run this draft, because {refusal.message}")
-    live_tasks.require_unguarded(state, environment, place=" at the site")
+    rollout = Actor(ActorKind.HUB, "")
+    live_tasks.require_unguarded(state, rollout, Resource(environment), place=" at the site")
     # Until the first deployment, no binding limits where the site's own secrets are sent.
     if is_regulated and context.bindings().policy(environment).stored.in_use is None:
         raise Forbidden(

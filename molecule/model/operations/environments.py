@@ -46,10 +46,13 @@ class PromotionRuleArguments(ReasonArguments, total=False):
     tests: Annotated[bool, Field(description="Each new version has tests, and they pass.")]
     lint: Annotated[bool, Field(description="Each new version has no lint warning.")]
     owner: Annotated[bool, Field(description="Each new version names an owner.")]
+    deployer: Annotated[
+        bool, Field(description="A change needs approval unless its author may promote.")
+    ]
 
 
 class CreateArguments(ReasonArguments):
-    """The kind of a new environment, which only chooses its switches."""
+    """The kind of a new environment, which chooses its switches and its promotion rule."""
 
     kind: str
 
@@ -163,6 +166,7 @@ COMPARE_VERSIONS = ReadOperation(
     query=(
         Parameter("from", "Hash prefix of the older version. Without it, all files count as new."),
         Parameter("to", "Hash prefix of the newer version."),
+        Parameter("target", "An environment whose deployed files do not count as new."),
         FRESH,
     ),
     route=Route(

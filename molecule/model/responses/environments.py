@@ -1,6 +1,6 @@
 """The responses about environments."""
 
-from typing import TypedDict
+from typing import NotRequired, TypedDict
 
 from molecule.model.responses.fanout import MayMissSites
 from molecule.model.responses.sensitivity import (
@@ -23,6 +23,7 @@ class EnvironmentShape(MayMissSites):
     `quota`: The limit for each usage; 0 means no limit.
     `rate_per_ms`: The period of the rate quota.
     `promotion_rule`: The conditions for deploying.
+    `needs_approval`: Whether the rule makes the caller's changes wait for another user.
     """
 
     environment: Metadata[str]
@@ -33,6 +34,7 @@ class EnvironmentShape(MayMissSites):
     quota: UsageShape
     rate_per_ms: Metadata[int]
     promotion_rule: Metadata[list[str]]
+    needs_approval: NotRequired[Metadata[bool]]
 
 
 class EnvironmentPage(MayMissSites):

@@ -12,11 +12,11 @@ from molecule.access.grants import Resource
 from molecule.access.policy import Actor
 from molecule.cluster.state.cluster_state import ClusterState, Version
 from molecule.definition.process import guard_steps
-from molecule.model.errors import NotFound
+from molecule.model.errors import Forbidden, NotFound
 from molecule.model.naming.ids import ProcessName, VersionId
 from molecule.model.operations.declaration.base import USE_CONNECTION
 from molecule.model.operations.deployments import APPLY, GET_VERSION
-from molecule.node.access import visibility
+from molecule.node.access import promotion_rules, visibility
 from molecule.node.access.records.promotion_records import CHANGE_SETS
 
 
@@ -50,7 +50,13 @@ def require_version_choice(
         former = (item.version for item in deployment.former)
         if version_id in (deployment.version, deployment.replaced, *former):
             continue
-        policy.require(actor, APPLY.permission, Resource(deployment.environment, process))
+        resource = Resource(deployment.environment, process)
+        policy.require(actor, APPLY.permission, resource)
+        if promotion_rules.needs_deployer(state, actor, resource):
+            raise Forbidden(
+                f"version {version_id[:12]} of {process} has not run in {resource.environment}, "
+                "where your changes need approval: request its promotion first"
+            )
         if version is not None:
             require_visible(state, version, actor)
             require_version_connections(actor, deployment.environment, version)

@@ -5,7 +5,7 @@ in the deployment history.
 """
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, Final
 
 from molecule.cluster.state.cluster_state import ClusterState
@@ -15,6 +15,7 @@ from molecule.definition.resources.environment_export import FLAGS
 from molecule.model.codec import lossless_json, stored_settings
 from molecule.model.errors import AlreadyExists, Conflict
 from molecule.model.operations import environments
+from molecule.node.access.promotion_rules import RULES, PromotionRule
 from molecule.node.access.records.promotion_records import settings_digest
 from molecule.node.access.records.record_store import RecordStore
 from molecule.node.actions.deployments import drift
@@ -53,6 +54,11 @@ class EnvironmentSwitches:
         if call.name in self.state().environments:
             raise AlreadyExists(f"environment {call.name} already exists: choose another name")
         is_on = call.arguments["kind"] == "development"
+        if not is_on:
+            # The rule comes first, so that the environment never exists without it.
+            rule = replace(self.records.get(RULES, call.name) or PromotionRule(), deployer=True)
+            put = RULES.put(call.name, rule)
+            await self.records.commit(call.actor, [put], within_s=call.within_s)
         empty = environment_codec.encode(Environment(call.name), {})
         wanted = {"record_documents": is_on, "draft_writes": is_on}
         return await self._store(call, _switched(empty, wanted), expected="")

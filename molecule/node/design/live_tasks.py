@@ -92,7 +92,7 @@ class LiveTasks:
                 f"environment {environment} runs only at sites, so this hub cannot use its "
                 "connections: use a site, or an environment that runs here"
             )
-        require_unguarded(state, environment)
+        require_unguarded(state, actor, Resource(environment, process))
         deployed = await self._deployed.under(actor, environment, files)
         if not self._grants.may_grant(actor, environment):
             deployed.grants = (await self._grants.current(environment)).encode()
@@ -110,13 +110,14 @@ class LiveTasks:
         return deployed
 
 
-def require_unguarded(state: ClusterState, environment: str, *, place: str = "") -> None:
-    """Raise `Conflict` if changes to the environment need an approval or checks."""
-    rule = promotion_rules.rule_of(state, environment)
-    if rule is not None and (rule.approval or rule.checks):
+def require_unguarded(
+    state: ClusterState, actor: Actor, target: Resource, *, place: str = ""
+) -> None:
+    """Raise `Conflict` if the actor's changes to the target need an approval or checks."""
+    if promotion_rules.is_guarded(state, actor, target):
         raise Conflict(
-            f"environment {environment} has a promotion rule{place} that a draft has not met, so "
-            "drafts cannot use its connections: design in a development environment"
+            f"environment {target.environment} has a promotion rule{place} that a draft has not "
+            "met, so drafts cannot use its connections: design in a development environment"
         )
 
 

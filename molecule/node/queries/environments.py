@@ -56,4 +56,5 @@ def _view(state: ClusterState, name: str) -> View:
         "usage": quotas.used(state, name, time_ms=max(wall_ms(), state.time_ms)),
         "quota": quota,
         "promotion_rule": promotion_rules.conditions_of(state, name),
+        "needs_approval": promotion_rules.needs_approval(state, current_caller(), Resource(name)),
     }

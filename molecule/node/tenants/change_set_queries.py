@@ -2,11 +2,15 @@
 
 from collections.abc import Mapping
 from dataclasses import asdict
+from functools import partial
+
+import orjson
 
 from molecule.access import policy
 from molecule.access.grants import Resource
 from molecule.cluster.rules.data import version_numbers
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.definition.resources import stored_connections
 from molecule.model.encoding import unified_diff
 from molecule.model.operations import promotions
 from molecule.model.operations.deployments import EXPORT_FILES
@@ -16,7 +20,8 @@ from molecule.node.access.records import promotion_records
 from molecule.node.access.records.promotion_records import OPEN, ChangeSet
 from molecule.node.access.request_guard import current_caller
 from molecule.node.operation_handlers import View, handles_read
-from molecule.node.tenants import promotion_diffs
+from molecule.node.queries.deployed.deployed_files import DeployedFiles
+from molecule.node.tenants import promotion_diffs, request_merging
 from molecule.node.tenants.change_set_store import ChangeSetStore
 from molecule.node.tenants.grant_store import GrantStore
 
@@ -27,6 +32,7 @@ class ChangeSetQueries:
     def __init__(self, store: ChangeSetStore, grants: GrantStore) -> None:
         self._store, self._grants = store, grants
         self._sources, self._state = grants.sources, grants.state
+        self._deployed = DeployedFiles(self._state, self._sources)
 
     @handles_read(promotions.LIST_PROMOTIONS)
     async def _requests(self, _name: str, query: Mapping[str, str]) -> View:
@@ -35,7 +41,7 @@ class ChangeSetQueries:
             for change in self._store.all(query.get("environment", ""))
             if change.status in OPEN or (change.decided_by and query.get("all") == "true")
         ]
-        return self._page(requests, promotions.LIST_PROMOTIONS.permission)
+        return await self._page(requests, promotions.LIST_PROMOTIONS.permission)
 
     @handles_read(promotions.LIST_PROMOTION_TARGETS)
     async def _targets(self, _name: str, _query: Mapping[str, str]) -> View:
@@ -55,7 +61,7 @@ class ChangeSetQueries:
             for change in self._store.history(query.get("environment", ""))
             if not process or any(item.process == process for item in change.content.processes)
         ]
-        return self._page(history, promotions.LIST_DEPLOYMENTS.permission)
+        return await self._page(history, promotions.LIST_DEPLOYMENTS.permission)
 
     @handles_read(promotions.GET_PROMOTION)
     async def _get(self, name: str, _query: Mapping[str, str]) -> View:
@@ -67,13 +73,35 @@ class ChangeSetQueries:
         # A diff shows the target's files, which a reader of only the source may not see.
         target = change.content.environment
         parts = [
-            await promotion_diffs.of_process(state, self._sources, item)
+            await promotion_diffs.of_process(
+                state, self._sources, item, partial(self._existing, change)
+            )
             if policy.allows(current_caller(), permission, Resource(target, item.process))
             else f"[the diff needs the permission {permission} in {target}]\n"
             for item in visible
         ]
         diff = await self._grants_diff(change) + await self._settings_diff(change) + "".join(parts)
-        return {**summary(state, change, visible), "diff": diff}
+        return {**await self._summary(change, visible), "diff": diff}
+
+    async def _existing(self, change: ChangeSet, files: Mapping[str, bytes]) -> Mapping[str, bytes]:
+        """Return the environment's copies of the files that it has regardless of the change."""
+        caller, environment = current_caller(), change.content.environment
+        if not policy.allows(caller, promotions.GET_PROMOTION.permission, Resource(environment)):
+            return {}
+        if change.status == "pending":
+            return await self._deployed.replaced_by(caller, environment, files)
+        # The active versions may have got their files from this very change.
+        settings = orjson.loads(await self._sources.settings(environment) or b"{}")
+        return {path: text.encode() for path, text in stored_connections.files_in(settings).items()}
+
+    async def _summary(
+        self, change: ChangeSet, processes: list[promotion_records.ProcessChange]
+    ) -> View:
+        view = summary(self._state(), change, processes)
+        if change.status not in OPEN:
+            return view
+        merged = await request_merging.merge(self._state, self._sources, self._store, change)
+        return {**view, "status": "outdated"} if merged.outdated_part else view
 
     async def _grants_diff(self, change: ChangeSet) -> str:
         """Show what an approval would grant, to a caller who may see the environment's grants."""
@@ -93,12 +121,12 @@ class ChangeSetQueries:
             return f"[the diff of the settings needs the permission {needed[0]}]\n"
         if change.status != "pending":
             return change.settings_diff
-        current = await self._sources.settings(environment)
-        return await promotion_diffs.of_settings(current, self._store.settings(change))
+        before = self._store.base(change) or await self._sources.settings(environment)
+        return await promotion_diffs.of_settings(before, self._store.settings(change))
 
-    def _page(self, changes: list[ChangeSet], permission: str) -> View:
+    async def _page(self, changes: list[ChangeSet], permission: str) -> View:
         items = [
-            summary(self._state(), change, visible)
+            await self._summary(change, visible)
             for change in changes
             if (visible := _visible_processes(change, permission))
             or policy.allows(current_caller(), permission, Resource(change.content.environment))
@@ -121,11 +149,10 @@ def summary(
     state: ClusterState, change: ChangeSet, processes: list[promotion_records.ProcessChange]
 ) -> View:
     """Return the view of a change set without its diff."""
-    is_outdated = change.status in OPEN and promotion_records.outdated_part(state, change.content)
     return {
         "id": change.id,
         "environment": change.content.environment,
-        "status": "outdated" if is_outdated else change.status,
+        "status": change.status,
         "action": change.action,
         "author": change.author,
         "reason": change.reason,

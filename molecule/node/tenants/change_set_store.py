@@ -19,6 +19,8 @@ from molecule.wire.v1 import commands_pb2 as c
 
 _SETTINGS: Final = RecordKind("change_set_settings", str)
 """The compressed settings that an open request would apply."""
+_BASES: Final = RecordKind("change_set_base", str)
+"""The compressed settings that the environment had when an open request was made."""
 _REQUEST_KEPT_MS: Final = 7 * 86_400_000
 _OPEN_MAX: Final = 50
 _HISTORY_MAX: Final = 200
@@ -75,10 +77,15 @@ class ChangeSetStore:
         compressed = self._records.get(_SETTINGS, change.id)
         if compressed is None:
             raise NotFound(f"promotion {change.id} has expired: request the change again")
-        return zlib.decompress(base64.b85decode(compressed))
+        return _decompress(compressed)
+
+    def base(self, change: ChangeSet) -> bytes:
+        """Return the settings that an open request started from; empty if they were not stored."""
+        compressed = self._records.get(_BASES, change.id)
+        return b"" if compressed is None else _decompress(compressed)
 
     async def request(
-        self, actor: Actor, change: ChangeSet, settings: bytes, *, within_s: float
+        self, actor: Actor, change: ChangeSet, settings: bytes, base: bytes, *, within_s: float
     ) -> ChangeSet:
         """Store a pending request, or return the author's open request for the same content."""
         environment = change.content.environment
@@ -94,8 +101,7 @@ class ChangeSetStore:
         until_ms = _expiry_ms(change)
         writes = [CHANGE_SETS.put(change.id, change, expected=0, expires_at_ms=until_ms)]
         if change.content.changes_settings:
-            compressed = base64.b85encode(zlib.compress(settings)).decode()
-            writes.append(_SETTINGS.put(change.id, compressed, expires_at_ms=until_ms))
+            writes.append(_SETTINGS.put(change.id, _compress(settings), expires_at_ms=until_ms))
         # Part of the record is left for the decision and its reason.
         too_large = len(writes[0].value) > VALUE_BYTES_MAX * 7 // 8
         if too_large or len(writes[-1].value) > VALUE_BYTES_MAX:
@@ -103,6 +109,9 @@ class ChangeSetStore:
                 "the change is too large for one promotion request: apply fewer processes at a "
                 "time, or move large values from the environment's settings into tables/"
             )
+        put_base = _BASES.put(change.id, _compress(base), expires_at_ms=until_ms)
+        if base and len(put_base.value) <= VALUE_BYTES_MAX:
+            writes.append(put_base)
         await self._records.commit(actor, writes, within_s=within_s)
         return change
 
@@ -122,7 +131,7 @@ class ChangeSetStore:
         change = replace(change, status="deployed", index=index, grants=())
         environment, entries = change.content.environment, _split(change)
         writes: list[c.AccessChange] = [CHANGE_SETS.put(entry.id, entry) for entry in entries]
-        writes.append(_SETTINGS.delete(change.id))
+        writes += (_SETTINGS.delete(change.id), _BASES.delete(change.id))
         oldest = self.history(environment)[max(_HISTORY_MAX - len(entries), 0) :]
         writes += (CHANGE_SETS.delete(entry.id) for entry in oldest)
         if change.decided_by or change.checks:
@@ -133,6 +142,14 @@ class ChangeSetStore:
             )
         await self._records.commit(actor, writes, within_s=within_s)
         return change
+
+
+def _compress(settings: bytes) -> str:
+    return base64.b85encode(zlib.compress(settings)).decode()
+
+
+def _decompress(compressed: str) -> bytes:
+    return zlib.decompress(base64.b85decode(compressed))
 
 
 def _expiry_ms(change: ChangeSet) -> int:

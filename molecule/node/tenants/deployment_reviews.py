@@ -2,8 +2,11 @@
 
 import hashlib
 from collections.abc import Callable, Mapping
+from functools import partial
 from typing import NamedTuple
 
+from molecule.access import policy
+from molecule.access.grants import Resource
 from molecule.cluster.state.cluster_state import ClusterState, Version
 from molecule.definition.imported.connector_file import is_connector_file
 from molecule.definition.resources import stored_connections
@@ -11,10 +14,13 @@ from molecule.model.errors import InvalidInput, NotFound
 from molecule.model.naming.credential_references import is_name
 from molecule.model.naming.ids import ProcessName
 from molecule.model.operations import environments
+from molecule.model.operations.deployments import GET_VERSION
 from molecule.node.access import version_permissions
 from molecule.node.access.records.promotion_records import ProcessChange
+from molecule.node.access.request_guard import current_caller
 from molecule.node.clocks.time_slices import in_slices
 from molecule.node.operation_handlers import View, handles_read
+from molecule.node.queries.deployed.deployed_files import DeployedFiles
 from molecule.node.queries.deployed.source_files import SourceQueries, find_version
 from molecule.node.queries.deployed.version_cache import VersionCache
 from molecule.node.tenants import promotion_diffs
@@ -35,6 +41,7 @@ class DeploymentReviews:
     def __init__(self, *, state: Callable[[], ClusterState], sources: SourceQueries) -> None:
         self._state = state
         self._sources = sources
+        self._deployed = DeployedFiles(state, sources)
         # A worker compiles a version to find its dependencies. After a change of the settings, it
         # only compiles one version for each connection.
         self._uses = VersionCache(state, self._find_uses)
@@ -62,7 +69,11 @@ class DeploymentReviews:
             trigger_on=False,
             trigger_was_on=False,
         )
-        diff = await promotion_diffs.of_process(state, self._sources, change)
+        find_deployed = None
+        target, caller = query.get("target"), current_caller()
+        if target and policy.allows(caller, GET_VERSION.permission, Resource(target)):
+            find_deployed = partial(self._deployed.replaced_by, caller, target)
+        diff = await promotion_diffs.of_process(state, self._sources, change, find_deployed)
         return {"process": name, "previous_version": before, "version": after, "diff": diff}
 
     @handles_read(environments.LIST_DEPENDENCIES)

@@ -1,7 +1,7 @@
 """Compute the diffs of a change set, in a thread because files can be large."""
 
 import asyncio
-from collections.abc import Mapping
+from collections.abc import Awaitable, Callable, Mapping
 
 import orjson
 
@@ -13,8 +13,16 @@ from molecule.model.naming.ids import ProcessName, VersionId
 from molecule.node.access.records.promotion_records import ProcessChange
 from molecule.node.queries.deployed.source_files import SourceQueries
 
+type FindDeployed = Callable[[Mapping[str, bytes]], Awaitable[Mapping[str, bytes]]]
+"""Returns the target environment's own copies of the given files."""
 
-async def of_process(state: ClusterState, sources: SourceQueries, change: ProcessChange) -> str:
+
+async def of_process(
+    state: ClusterState,
+    sources: SourceQueries,
+    change: ProcessChange,
+    find_deployed: FindDeployed | None = None,
+) -> str:
     """Return the diff between the files of the previous version and the new one."""
     sides = []
     for version in (change.previous_version, change.version):
@@ -22,7 +30,14 @@ async def of_process(state: ClusterState, sources: SourceQueries, change: Proces
         if version and name not in state.versions:
             return f"version {version} of {change.process} was purged (retention.versions_max)\n"
         sides.append(await sources.package(state.versions[name]) if version else b"")
-    return await of_packages(sides[0], sides[1])
+    before, after = sides
+    shared: Mapping[str, bytes] = {}
+    if after and find_deployed is not None:
+        files: dict[str, str] = orjson.loads(after)["files"]
+        # A process's own file is new unless the previous version has it.
+        reusable = (path for path in files if not path.startswith("processes/"))
+        shared = await find_deployed({path: files[path].encode() for path in reusable})
+    return await of_packages(before, after, {path: text.decode() for path, text in shared.items()})
 
 
 async def of_packages(before: bytes, after: bytes, shared: Mapping[str, str] | None = None) -> str:

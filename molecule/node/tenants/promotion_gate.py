@@ -10,6 +10,7 @@ from typing import Final, NoReturn
 
 import structlog
 
+from molecule.access.grants import Resource
 from molecule.access.policy import Actor, ActorKind
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied, Rejected
@@ -105,13 +106,14 @@ class PromotionGate:
         if not content.processes and not content.changes_settings:
             # Committing could revert a change that was approved in the meantime.
             unchanged = GroupResult(state.index, tuple(Applied() for _ in proposal.commands))
-            return await commit() if rule is None and not proposal.requested_from else unchanged
+            is_guarded = promotion_rules.is_guarded(state, proposal.actor, Resource(environment))
+            return unchanged if is_guarded or proposal.requested_from else await commit()
         await self._require_accepted_warnings(proposal, content)
         change = await self._describe(proposal, content)
         needs_approval = False
-        if rule is not None and not self._is_cleared_rollback(change):
+        if not self._is_cleared_rollback(change):
             change = replace(change, checks=await self._check(proposal, content, rule))
-            needs_approval = rule.approval
+            needs_approval = self._needs_approval(proposal.actor, content)
         if proposal.requested_from:
             # The approver replays and grants, because the author has no rights here.
             additions = await self._additions(proposal, content)
@@ -152,10 +154,12 @@ class PromotionGate:
         content = promotion_records.content_of(state, environment, proposal.commands)
         rule = promotion_rules.rule_of(state, environment)
         await self._require_accepted_warnings(proposal, content)
-        if rule is None or not (content.processes or content.changes_settings):
-            return False
         await self._check(proposal, content, rule)
-        return rule.approval
+        return self._needs_approval(proposal.actor, content)
+
+    def _needs_approval(self, actor: Actor, content: Content) -> bool:
+        state = self._state()
+        return any(promotion_rules.needs_approval(state, actor, one) for one in content.resources())
 
     async def plan_grants(self, proposal: Proposal) -> tuple[list[NewGrant], str]:
         """Return what the proposal would grant, or else name what an approval must grant."""
@@ -211,10 +215,10 @@ class PromotionGate:
             )
 
     async def _check(
-        self, proposal: Proposal, content: Content, rule: PromotionRule
+        self, proposal: Proposal, content: Content, rule: PromotionRule | None
     ) -> tuple[str, ...]:
         """Run the rule's checks on the new versions, and return the names of those that ran."""
-        if not rule.checks or not content.new_versions:
+        if rule is None or not rule.checks or not content.new_versions:
             return ()
         packages = [await self._package(proposal, item) for item in content.new_versions]
         await self.checker.require(content.environment, rule.checks, packages, proposal.files)
@@ -287,12 +291,17 @@ class PromotionGate:
             if command.HasField("put_version"):
                 result = await self._forwarder.propose_with_retry([command], within_s=within_s)
                 rejections.require_applied(result)
+        base = await self._sources.settings(proposal.environment)
+        digest = promotion_records.settings_digest(self._state(), proposal.environment)
+        # A hub's request stands for all of its settings, so it is never merged with other changes.
+        is_from_hub = proposal.actor.kind is ActorKind.HUB
+        if is_from_hub or digest != change.content.previous_settings:
+            base = b""
         request = await self._store.request(
-            proposal.actor, change, proposal.settings, within_s=within_s
+            proposal.actor, change, proposal.settings, base, within_s=within_s
         )
         approver, cause = f"a user other than {request.person}", ""
         if request.grants:
-            is_from_hub = proposal.actor.kind is ActorKind.HUB
             approver = "an administrator at the site" if is_from_hub else "an administrator"
         if request.grants and not request.requested_from:
             cause = f"; it would newly reach {grant_store.describe(request.grants)}"

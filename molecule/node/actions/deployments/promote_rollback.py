@@ -35,7 +35,7 @@ from molecule.model.operations.deployments import (
     PromoteArguments,
     RollbackArguments,
 )
-from molecule.node.access import version_permissions
+from molecule.node.access import promotion_rules, version_permissions
 from molecule.node.access.records import site_attachment_records
 from molecule.node.actions import change_reason
 from molecule.node.actions.deployments import (
@@ -147,7 +147,7 @@ class VersionActions:
                 f"there is no environment {target}; existing environments: {available} (to "
                 "create an environment, apply only its settings first)"
             )
-        is_request = not policy.allows(actor, PROMOTE.permission, Resource(target, process))
+        is_request = not _may_promote(state, actor, Resource(target, process))
         if is_request and state.rules_version < _REQUEST_RULES:
             # An older node would let it be approved by a user who may not deploy it.
             raise Conflict(
@@ -428,6 +428,14 @@ class VersionActions:
                 fit["destinations"] if is_local else (),
             ),
         ]
+
+
+def _may_promote(state: ClusterState, actor: Actor, target: Resource) -> bool:
+    """Return False if the actor can only request a promotion, as for any other change there."""
+    return policy.allows(actor, PROMOTE.permission, target) or (
+        policy.allows(actor, APPLY.permission, target)
+        and not promotion_rules.needs_approval(state, actor, target)
+    )
 
 
 def _planned(activation: _Activation, promotion: Promotion, coded: list[str]) -> JsonObject:

@@ -1,5 +1,6 @@
 """Approve, reject and withdraw promotion requests. An approval deploys the stored content."""
 
+import asyncio
 from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
@@ -31,11 +32,12 @@ from molecule.node.operation_handlers import ActionCall, View, handles_action
 from molecule.node.queries.deployed.source_files import SourceQueries
 from molecule.node.replication import rejections
 from molecule.node.replication.forwarder import Forwarder
-from molecule.node.tenants import grant_store
+from molecule.node.tenants import grant_store, request_merging
 from molecule.node.tenants.change_set_queries import summary
 from molecule.node.tenants.change_set_store import ChangeSetStore
 from molecule.node.tenants.grant_store import GrantStore
 from molecule.node.tenants.replay_findings import ReplayCheck
+from molecule.node.tenants.request_merging import MergedRequest
 from molecule.wire.v1 import commands_pb2 as c
 
 
@@ -66,18 +68,24 @@ class PromotionActions:
         self._sources = sources
         self._state = state
         self._limits = limits
+        self._approving = asyncio.Lock()
 
     @handles_action(promotions.APPROVE_PROMOTION)
     async def _approve(self, call: ActionCall[promotions.ApprovalArguments]) -> View:
+        # Each approval is merged with the settings that the one before it has stored.
+        async with self._approving:
+            return await self._deploy(call)
+
+    async def _deploy(self, call: ActionCall[promotions.ApprovalArguments]) -> View:
         change, version = self._decision(call, "approved")
-        self._check_approval(call.actor, change)
-        change = await self._require_replay(call, change)
-        commands = await self._commands(change)
+        merged = await request_merging.merge(self._state, self._sources, self._store, change)
+        self._check_approval(call.actor, change, merged.outdated_part)
+        change = await self._require_replay(call, change, merged)
+        commands = await self._commands(change, merged)
         cluster_capacity.check_commands(self._state(), self._limits, commands)
-        await self._check_syncs(change)
-        settings = self._store.settings(change) if change.content.changes_settings else b""
+        await self._check_syncs(change, merged)
         await self._moves.hold_moved_triggers(
-            call.actor, change.content, commands, settings, {}, within_s=call.within_s
+            call.actor, merged.content, commands, merged.settings, {}, within_s=call.within_s
         )
         # The approval commits first, so that a concurrent rejection and approval cannot both win.
         await self._store.decide(call.actor, change, expected=version, within_s=call.within_s)
@@ -86,6 +94,8 @@ class PromotionActions:
                 await self._grants.add(
                     call.actor, change.content.environment, change.grants, within_s=call.within_s
                 )
+            if part := promotion_records.outdated_part(self._state(), merged.content):
+                raise Conflict(f"{part} of {merged.content.environment} changed in the meantime")
             entries = deploy_batches.split(self._state(), commands, self._limits)
             result = await deploy_batches.commit(self._forwarder, entries, within_s=call.within_s)
             for outcome in result.outcomes:
@@ -145,30 +155,31 @@ class PromotionActions:
         return decided, version
 
     async def _require_replay(
-        self, call: ActionCall[promotions.ApprovalArguments], change: ChangeSet
+        self,
+        call: ActionCall[promotions.ApprovalArguments],
+        change: ChangeSet,
+        merged: MergedRequest,
     ) -> ChangeSet:
         """Replay again, because inputs have arrived since the request."""
-        content = change.content
+        content = merged.content
         is_interrupted = self._store.get(change.id)[0].status == "approved"
         restores = promotion_records.only_restores(self._state(), content)
         if is_interrupted or (change.action == "rollback" and restores):
             return change
-        settings = self._store.settings(change) if content.changes_settings else b""
-        if (findings := await self._replay.findings(content, settings, {})) is None:
+        if (findings := await self._replay.findings(content, merged.settings, {})) is None:
             return change
         findings = replace(findings, lifts_requirement=False)  # The author has asked for that.
         return findings.settle(change, call.actor, call.arguments.get("accept_replay", ""))
 
-    async def _check_syncs(self, change: ChangeSet) -> None:
+    async def _check_syncs(self, change: ChangeSet, merged: MergedRequest) -> None:
         if self._store.get(change.id)[0].status == "approved":
             return  # An interrupted deployment must be able to finish.
         content, stored = change.content, self._state().versions
         names = ((ProcessName(one.process), VersionId(one.version)) for one in content.new_versions)
-        settings = self._store.settings(change) if content.changes_settings else b""
         versions = [stored[name] for name in names if name in stored]
-        await self._sync_checks.for_versions(content.environment, versions, settings)
+        await self._sync_checks.for_versions(content.environment, versions, merged.settings)
 
-    def _check_approval(self, actor: policy.Actor, change: ChangeSet) -> None:
+    def _check_approval(self, actor: policy.Actor, change: ChangeSet, part: str) -> None:
         if change.grants and not grant_store.is_administrator(actor):
             raise Forbidden(
                 f"only an administrator can approve promotion {change.id}, because it would newly "
@@ -187,7 +198,6 @@ class PromotionActions:
             )
         if change.requested_from:
             self._require_right_to_deploy(actor, content)
-        part = promotion_records.outdated_part(state, content)
         if rule is not None and content.new_versions and set(rule.checks) - set(change.checks):
             part = "the promotion rule"
         if part:
@@ -202,14 +212,13 @@ class PromotionActions:
             version = self._state().versions[ProcessName(item.process), VersionId(item.version)]
             version_permissions.require_version_connections(actor, content.environment, version)
 
-    async def _commands(self, change: ChangeSet) -> list[c.Command]:
+    async def _commands(self, change: ChangeSet, merged: MergedRequest) -> list[c.Command]:
         environment = change.content.environment
         kind, _, name = change.author.partition(":")
         author = c.Actor(kind=kind, name=name)
         reason = f"{change.reason} (promotion {change.id}, approved by {change.decided_by})".strip()
         commands = []
-        if change.content.changes_settings:
-            settings = self._store.settings(change)
+        if settings := merged.settings:
             current = await self._sources.settings(environment)
             needed_connections.check_kept(self._state(), environment, current, settings)
             commands.append(

@@ -34,6 +34,7 @@ from molecule.node.design.worker_tasks import WorkerTasks
 from molecule.node.operation_handlers import ActionCall
 from molecule.node.queries.deployed.deployed_files import DeployedFiles
 from molecule.node.queries.deployed.source_files import SourceQueries, find_version
+from molecule.node.tenants import request_merging
 from molecule.node.tenants.change_set_store import ChangeSetStore
 from molecule.support.sized_cache import SizedCache
 from molecule.wire.v1 import worker_pb2 as w
@@ -169,13 +170,15 @@ class Candidates:
             return await self._promoted(change, source, target.environment)
         if promotion:
             policy.require(change.actor, GET_PROMOTION.permission, target)
-            prefix, settings = self._requested(promotion, target, baseline)
+            prefix, settings = await self._requested(promotion, target, baseline)
         version = find_version(self._state(), ProcessName(change.process), prefix)
         if not promotion:
             version_permissions.require_visible(self._state(), version, change.actor)
         return Side(await self._sources.package(version), settings)
 
-    def _requested(self, promotion: str, target: Resource, baseline: Side) -> tuple[str, bytes]:
+    async def _requested(
+        self, promotion: str, target: Resource, baseline: Side
+    ) -> tuple[str, bytes]:
         change, _ = self._changes.get(promotion)
         content = change.content
         if content.environment != target.environment or change.status not in OPEN:
@@ -184,8 +187,8 @@ class Candidates:
         version = versions.get(target.process, baseline.identity["version"])
         if not version:
             raise InvalidInput(f"promotion {promotion} deletes {target.process}")
-        settings = self._changes.settings(change) if content.changes_settings else baseline.settings
-        return version, settings
+        merged = await request_merging.merge(self._state, self._sources, self._changes, change)
+        return version, merged.settings or baseline.settings
 
     def _start_merge(self, change: Change, environment: str) -> DeploymentMerge:
         """Merge as a deployment would, so that the candidate is what would become active."""
@@ -253,8 +256,7 @@ class Candidates:
     def _may_deploy(self, actor: Actor, target: Resource, baseline: Side, candidate: Side) -> bool:
         """Decide on the candidate's own reads, which can name any address and credential."""
         state, environment = self._state(), target.environment
-        rule = promotion_rules.rule_of(state, environment)
-        is_guarded = rule is not None and (rule.approval or rule.checks)
+        is_guarded = promotion_rules.is_guarded(state, actor, target)
         if is_guarded or site_attachment_records.is_managed(state, environment):
             return False
         return apply_checks.may_change_everything(actor, environment) or (

@@ -214,6 +214,56 @@ async def test_an_approval_rule_holds_the_change_and_stops_its_test(api, shop):
     assert "connections/shop.yaml" in await stored_files(api)
 
 
+async def test_requests_for_different_connections_do_not_outdate_each_other(api):
+    async def request(name, host):
+        body = {"files": files_of(f"base_url: https://{host}.invalid", name=name)}
+        pending = await api(f"PUT connections/dev/{name}", body, actor=user("designer"), status=409)
+        return f"promotions/{pending['promotion']}"
+
+    await api.site.apply()
+    await api("POST environments/dev/promotion-rule", {"approval": True})
+    shop, rival = await request("shop", "one"), await request("shop", "two")
+    bank = await request("bank", "three")
+    await api(f"POST {shop}/approve", {})
+
+    shown = await api(f"GET {bank}")
+    assert shown["status"] == "pending"
+    assert "three.invalid" in shown["diff"]
+    assert "shop" not in shown["diff"]
+    await api(f"POST {bank}/approve", {})
+    stored = await stored_files(api)
+    assert {"connections/shop.yaml", "connections/bank.yaml"} <= stored.keys()
+    assert all(f"{host}.invalid" in stored["environments/dev.yaml"] for host in ("one", "three"))
+    refusal = await api(f"POST {rival}/approve", {}, status=409)
+    assert "outdated, because connection shop of dev changed" in refusal["detail"]
+
+
+async def test_a_request_does_not_show_an_existing_connection_as_new(api):
+    await api.site.apply()
+    await api("POST environments/dev/promotion-rule", {"approval": True})
+    second = ORDERS.replace("orders", "returns")
+    body = {"files": FILES | {"processes/returns.yaml": second}}
+    pending = await api("POST apply?environment=dev", body, status=409)
+
+    diff = (await api(f"GET promotions/{pending['promotion']}"))["diff"]
+    assert "processes/returns.yaml" in diff
+    assert "connections/desk.yaml" not in diff
+
+
+async def test_a_designer_needs_no_approval_in_the_only_environment(api):
+    async def needing_approval(actor):
+        listed = (await api("GET environments", actor=actor))["items"]
+        return {each["environment"] for each in listed if each["needs_approval"]}
+
+    (only,) = api.node.state.environments
+    await api(f"POST environments/{only}/promotion-rule", {"deployer": True})
+    assert await needing_approval(user("designer")) == set()
+    await api("POST environments", {"environment": "live", "kind": "production"})
+    await api("POST environments", {"environment": "play", "kind": "development"})
+    assert await needing_approval(user("designer")) == {only, "live"}
+    assert await needing_approval(ADMIN) == set()
+
+
 @pytest.mark.parametrize("caller", [user("operator"), user("deployer", "dev", "orders")])
 async def test_only_a_caller_who_could_deploy_it_sends_a_credential(api, shop, caller):
     await api.site.apply()
