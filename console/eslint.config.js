@@ -19,6 +19,11 @@ export default defineConfig(
             "JSXAttribute[name.name='dangerouslySetInnerHTML'], Identifier[name=/^(innerHTML|outerHTML|insertAdjacentHTML)$/]",
           message: "Render user data as text, never as HTML.",
         },
+        {
+          selector:
+            "JSXElement[openingElement.name.name='Button']:has(> JSXText[value=/^\\s*Cancel\\s*$/])",
+          message: "Use CancelButton, which asks before it discards input.",
+        },
       ],
     },
   },

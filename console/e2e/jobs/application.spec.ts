@@ -7,8 +7,8 @@ import type { Page } from "@playwright/test";
 import { expect, expectAccessible } from "../fixtures";
 import { CLIENT_SECRET, startProvider } from "../oauthProvider";
 import { test } from "./newUser";
-import type { EmptyCluster, NewUser } from "./newUser";
-import { enterDatabase, field } from "./systems";
+import type { NewUser } from "./newUser";
+import { enterDatabase, field, runSql } from "./systems";
 
 const KEY = "a-test-only-key";
 const CLICKS_MAX = 20;
@@ -45,11 +45,6 @@ async function startRedmine() {
   });
   await once(server.listen(0, "127.0.0.1").unref(), "listening");
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-}
-
-async function rowsOf({ systems }: EmptyCluster, statement: string) {
-  const body = JSON.stringify([statement]);
-  return (await (await fetch(`${systems}/control/sql`, { method: "POST", body })).json())[0];
 }
 
 async function startDraft(page: Page, user: NewUser) {
@@ -102,7 +97,7 @@ test("a new user loads an application's records into a table", async ({ page, us
   await user.press("Run");
   await expect(page.locator(".page-heading")).toContainText("Completed", { timeout: 60_000 });
   expect(
-    await rowsOf(cluster, "SELECT id, subject, status->>'name' FROM issues ORDER BY id"),
+    await runSql(cluster, "SELECT id, subject, status->>'name' FROM issues ORDER BY id"),
   ).toEqual(ISSUES.map(({ id, subject, status }) => [id, subject, status.name]));
   expect(user.clicks).toBeLessThanOrEqual(CLICKS_MAX);
 });
@@ -252,7 +247,7 @@ test("a template starts from an application's records", async ({ page, user, clu
   await user.press("Deploy");
   await user.press("Run now");
   await expect(page.locator(".page-heading")).toContainText("Completed", { timeout: 60_000 });
-  expect(await rowsOf(cluster, "SELECT id, subject FROM issues ORDER BY id")).toEqual(
+  expect(await runSql(cluster, "SELECT id, subject FROM issues ORDER BY id")).toEqual(
     ISSUES.map(({ id, subject }) => [id, subject]),
   );
 
@@ -267,8 +262,8 @@ test("a template starts from an application's records", async ({ page, user, clu
   await test.step("an existing table keeps its columns, and a connection is reused", async () => {
     const columns =
       "id integer PRIMARY KEY, title text, project_name text, due_date date, note text, project text";
-    await rowsOf(cluster, `CREATE TABLE report (${columns})`);
-    await rowsOf(cluster, "INSERT INTO report VALUES (1, 'Old', 'Old', '2026-01-01', 'Mine')");
+    await runSql(cluster, `CREATE TABLE report (${columns})`);
+    await runSql(cluster, "INSERT INTO report VALUES (1, 'Old', 'Old', '2026-01-01', 'Mine')");
     await start("Paged API to database");
     await user.type(field(page, "Name"), "report");
     await user.press("Next");
@@ -286,7 +281,7 @@ test("a template starts from an application's records", async ({ page, user, clu
     await user.press("Deploy");
     await user.press("Run now");
     await expect(page.locator(".page-heading")).toContainText("Completed", { timeout: 60_000 });
-    expect(await rowsOf(cluster, "SELECT * FROM report ORDER BY id")).toEqual(
+    expect(await runSql(cluster, "SELECT * FROM report ORDER BY id")).toEqual(
       ISSUES.map(({ id, subject }) => [
         id,
         subject,

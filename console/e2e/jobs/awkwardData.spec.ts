@@ -4,7 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, expectAccessible } from "../fixtures";
 import { test } from "./newUser";
-import { enterDatabase, field } from "./systems";
+import { enterDatabase, field, runSql } from "./systems";
 
 const PRICES =
   "id;name;price\n1;Müller;1.234,50\n2;Ely;\n3;Kew;n/a\n4;too;many;cells\n5;Rye;0,99\n";
@@ -23,11 +23,7 @@ test.describe.configure({ timeout: 240_000 });
 
 test("awkward data is named before it is lost", async ({ page, user, cluster, request }) => {
   const dialog = page.getByRole("dialog");
-  async function sql(statement: string) {
-    const body = JSON.stringify([statement]);
-    const response = await fetch(`${cluster.systems}/control/sql`, { method: "POST", body });
-    return (await response.json())[0];
-  }
+  const sql = (statement: string) => runSql(cluster, statement);
   async function post(path: string, data: object) {
     const headers = { authorization: `Bearer ${cluster.adminToken}` };
     const response = await request.post(`${cluster.url}/api/v1/${path}`, { headers, data });

@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, expectAccessible } from "../fixtures";
 import { test } from "./newUser";
-import { enterDatabase, field } from "./systems";
+import { enterDatabase, field, runSql } from "./systems";
 
 test("a value that the source lacks is cleared, and the file is written once", async ({
   page,
@@ -15,11 +15,7 @@ test("a value that the source lacks is cleared, and the file is written once", a
   test.setTimeout(240_000);
   const dialog = page.getByRole("dialog");
   const settings = page.getByRole("region", { name: "Settings" });
-  async function sql(statement: string) {
-    const body = JSON.stringify([statement]);
-    const response = await fetch(`${cluster.systems}/control/sql`, { method: "POST", body });
-    return (await response.json())[0];
-  }
+  const sql = (statement: string) => runSql(cluster, statement);
   async function add(search: string, name: string) {
     await user.press("Add step");
     await user.type(page.getByRole("textbox", { name: "Search" }), search);

@@ -41,7 +41,7 @@ test("input and positions are kept, and each action is sent once", async ({
     if (request.method() === "POST") posts.push(new URL(request.url()).pathname);
   });
 
-  await test.step("Escape, Back and a reload ask before they discard input", async () => {
+  await test.step("Escape, Cancel, Back and a reload ask before they discard input", async () => {
     await page.goto("/executions");
     await sidebar.getByText("Processes").click();
     await user.press("New process");
@@ -56,6 +56,8 @@ test("input and positions are kept, and each action is sent once", async ({
     await expectAccessible(page, ".overlay");
     await page.keyboard.press("Escape");
     await expect(question).toBeHidden();
+    await user.press("Cancel");
+    await user.press("Keep editing");
     await expect(field("Name")).toHaveValue("invoices");
 
     const prompt = page.waitForEvent("dialog");

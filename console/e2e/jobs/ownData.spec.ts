@@ -4,7 +4,7 @@ import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, expectAccessible } from "../fixtures";
 import { test } from "./newUser";
-import { enterDatabase, errorLines, field } from "./systems";
+import { connectFile, errorLines, field, runSql } from "./systems";
 
 const BIRDS = "Ring No;Species\r\n007;wren\r\n;robin\r\n012;owl\r\n";
 
@@ -17,9 +17,7 @@ test("templates start from the user's file and table", async ({ page, user, clus
   await user.upload(field(page, "Your file"), "Bird Count.csv", BIRDS);
   await user.choose(field(page, "Key"), "Ring No");
   await expect(field(page, "Target table")).toHaveValue("bird_count");
-  await enterDatabase(user, page.getByRole("group", { name: "csv-to-database-db" }), cluster);
-  await user.type(field(page, "Folder"), cluster.folder);
-  await user.press("Create draft");
+  await connectFile(page, user, "csv-to-database", cluster);
   await expect(field(page, "Type of Ring No")).toHaveValue("text");
   await expectAccessible(page);
   await user.press("Create draft");
@@ -63,19 +61,13 @@ test("a new table gets the types that the user has reviewed", async ({ page, use
   ].join("\r\n");
   const later = "\r\n0400;5;1.000;;;\r\n0500;1.5;1;;;\r\n0600;12345678901234567,89;1;;;\r\n";
   const dialog = page.getByRole("dialog");
-  async function sql(statement: string) {
-    const body = JSON.stringify([statement]);
-    const response = await fetch(`${cluster.systems}/control/sql`, { method: "POST", body });
-    return (await response.json())[0];
-  }
+  const sql = (statement: string) => runSql(cluster, statement);
   writeFileSync(join(cluster.folder, "articles.csv"), rows + later);
   await user.click(page.getByRole("link", { name: /CSV file to database/ }));
   await user.press("Next");
   await user.upload(field(page, "Your file"), "articles.csv", rows);
   await user.choose(field(page, "Key"), "SKU");
-  await enterDatabase(user, page.getByRole("group", { name: "csv-to-database-db" }), cluster);
-  await user.type(field(page, "Folder"), cluster.folder);
-  await user.press("Create draft");
+  await connectFile(page, user, "csv-to-database", cluster);
   await expect(dialog).toContainText("“03/04/2026” can be read in more than one way");
   await expect(page.getByRole("button", { name: "Create draft" })).toBeDisabled();
   await user.choose(field(page, "Format of Shipped"), "31/12/2026");
@@ -134,9 +126,7 @@ test("a test case that a filter has outdated is updated in Deploy", async ({
   await user.press("Next");
   await user.upload(field(page, "Your file"), "birds.csv", BIRDS);
   await user.choose(field(page, "Key"), "Ring No");
-  await enterDatabase(user, page.getByRole("group", { name: "csv-to-database-db" }), cluster);
-  await user.type(field(page, "Folder"), cluster.folder);
-  await user.press("Create draft");
+  await connectFile(page, user, "csv-to-database", cluster);
   await expect(field(page, "Type of Species")).toBeVisible();
   await user.press("Create draft");
   await user.click(page.locator('[data-step="read-file"]'));
@@ -156,12 +146,7 @@ test("a test case that a filter has outdated is updated in Deploy", async ({
 test("a file is loaded into an existing table's columns", async ({ page, user, cluster }) => {
   const rows = "Ring No;Species;Place\r\n007;wren;Kew\r\n12;owl;Ely\r\n12;jay;Rye\r\n7;tit;Rye\r\n";
   const heading = page.locator(".page-heading");
-  async function sql(statement: string) {
-    const body = JSON.stringify([statement]);
-    return (
-      await (await fetch(`${cluster.systems}/control/sql`, { method: "POST", body })).json()
-    )[0];
-  }
+  const sql = (statement: string) => runSql(cluster, statement);
   await sql("CREATE TABLE rings (ring_no integer PRIMARY KEY, kind text)");
   writeFileSync(join(cluster.folder, "rings.csv"), rows);
   await user.click(page.getByRole("link", { name: /CSV file to database/ }));
@@ -169,9 +154,7 @@ test("a file is loaded into an existing table's columns", async ({ page, user, c
   await user.upload(field(page, "Your file"), "rings.csv", rows);
   await user.choose(field(page, "Key"), "Ring No");
   await expect(page.getByRole("alert")).toContainText("Ring No repeats in 1 row of rings.csv");
-  await enterDatabase(user, page.getByRole("group", { name: "csv-to-database-db" }), cluster);
-  await user.type(field(page, "Folder"), cluster.folder);
-  await user.press("Create draft");
+  await connectFile(page, user, "csv-to-database", cluster);
   await expect(page.getByRole("group", { name: "Columns" })).toContainText(
     "left out unless you choose a column: Species, Place.",
   );

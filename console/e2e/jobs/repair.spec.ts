@@ -80,6 +80,7 @@ test("an operator repairs a load and corrects its rows", async ({
   await plan.getByLabel("Step send sends none of these records").check();
   await expect(plan).toContainText("step send will leave out");
   await user.press("Cancel");
+  await user.press("Discard");
 
   await user.press("Correct rows");
   await page.getByLabel("email of id 003").fill("003@example.com");

@@ -4,8 +4,7 @@ import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, expectAccessible } from "../fixtures";
 import { test as base } from "./newUser";
-import type { EmptyCluster } from "./newUser";
-import { enterDatabase, errorLines, field } from "./systems";
+import { connectFile, enterDatabase, errorLines, field, runSql } from "./systems";
 
 type Post = (path: string, data: object) => Promise<{ id: string; state: string }>;
 
@@ -61,11 +60,6 @@ steps:
   - { id: send, type: http.request, connection: shop, method: PUT, path: /list, body: [first] }
 `;
 
-async function sql({ systems }: EmptyCluster, statement: string) {
-  const body = JSON.stringify([statement]);
-  return (await (await fetch(`${systems}/control/sql`, { method: "POST", body })).json())[0];
-}
-
 const test = base.extend<{ post: Post }>({
   post: ({ cluster, request }, use) =>
     use(async (path, data) => {
@@ -86,9 +80,9 @@ test("a trial repeats and half-writes nothing", async ({ page, user, cluster, ar
   test.setTimeout(240_000);
   const dialog = page.getByRole("dialog");
   const stored = () =>
-    sql(cluster, "SELECT number, position, total::text FROM heads LEFT JOIN lines ON head = id");
-  await sql(cluster, "CREATE TABLE heads (id serial PRIMARY KEY, number text)");
-  await sql(cluster, "CREATE TABLE lines (head integer, position integer, total numeric(12,2))");
+    runSql(cluster, "SELECT number, position, total::text FROM heads LEFT JOIN lines ON head = id");
+  await runSql(cluster, "CREATE TABLE heads (id serial PRIMARY KEY, number text)");
+  await runSql(cluster, "CREATE TABLE lines (head integer, position integer, total numeric(12,2))");
   const shop = { base_url: `${cluster.systems}/api`, headers: { "X-API-Key": cluster.apiKey } };
   const id = await createDraft(post, "orders", {
     "processes/orders.yaml": ORDERS,
@@ -206,9 +200,7 @@ test("a nightly load becomes that of a watched folder", async ({
   await field(page, "Your file").setInputFiles(sample);
   await field(page, "Encoding").selectOption("windows-1252");
   await user.type(field(page, "Target table"), "people");
-  await enterDatabase(user, page.getByRole("group", { name: "csv-to-database-db" }), cluster);
-  await user.type(field(page, "Folder"), cluster.folder);
-  await user.press("Create draft");
+  await connectFile(page, user, "csv-to-database", cluster);
   await expect(field(page, "Type of name")).toBeVisible();
   await user.press("Create draft");
 
@@ -227,7 +219,7 @@ test("a nightly load becomes that of a watched folder", async ({
   writeFileSync(join(cluster.folder, "march.csv"), csv("2;Gödel\r\n;Nameless\r\n3;a;b\r\n"));
   const names = (folder: string) => readdirSync(join(cluster.folder, folder));
   await expect.poll(() => names("."), { timeout: 60_000 }).not.toContain("march.csv");
-  expect(await sql(cluster, "SELECT name FROM people")).toEqual([["Gödel"]]);
+  expect(await runSql(cluster, "SELECT name FROM people")).toEqual([["Gödel"]]);
   expect(names("errors")).toEqual([expect.stringMatching(/^march-/)]);
   const places = errorLines(cluster.folder).map((line) => line.split(",", 2).join());
   expect(places.toSorted()).toEqual(["file,row", "march.csv,3", "march.csv,4"]);
@@ -243,9 +235,7 @@ test("a watched folder is loaded with its codes and dates", async ({ page, user,
   await user.click(dialog.getByText("Watched folder to database"));
   await user.press("Next");
   await user.upload(field(page, "Your file"), "tenants.csv", sample);
-  await enterDatabase(user, page.getByRole("group", { name: "folder-to-database-db" }), cluster);
-  await user.type(field(page, "Folder"), cluster.folder);
-  await user.press("Create draft");
+  await connectFile(page, user, "folder-to-database", cluster);
   await user.choose(field(page, "Type of since"), "Text");
   await user.press("Create draft");
 
@@ -255,20 +245,19 @@ test("a watched folder is loaded with its codes and dates", async ({ page, user,
   await user.press("Date");
   await user.press("Apply mapping");
   await user.press("Deploy");
-  await expect(dialog.getByRole("table", { name: "Columns of tenants" })).toContainText(
-    /zip\s*Text.*floor\s*Whole number.*since\s*Date/s,
-  );
+  for (const [column, type] of Object.entries({ zip: "text", floor: "bigint", since: "date" }))
+    await expect(field(dialog, `Type of tenants.${column}`)).toHaveValue(type);
   await user.click(dialog.getByRole("button", { name: "Deploy", exact: true }));
   await expect(dialog).toContainText("is deployed");
 
   writeFileSync(join(cluster.folder, "new.csv"), `${sample}3;01067;0;01.02.2026\r\n4;1;007;\r\n`);
-  const count = (rows: string) => sql(cluster, `SELECT count(*) FROM ${rows}`);
+  const count = (rows: string) => runSql(cluster, `SELECT count(*) FROM ${rows}`);
   await expect
     .poll(() => count("pg_tables WHERE tablename = 'tenants'"), { timeout: 60_000 })
     .toEqual([[1]]);
   await expect.poll(() => count("tenants")).toEqual([[3]]);
   expect(
-    await sql(
+    await runSql(
       cluster,
       "SELECT zip, floor, since::text, pg_typeof(since)::text FROM tenants WHERE id = 3",
     ),
@@ -279,7 +268,10 @@ test("a file's notation is converted for an existing table", async ({ page, user
   test.setTimeout(240_000);
   const dialog = page.getByRole("dialog");
   const rows = "id;Credit Limit;since\n1;1.234,50;23.02.2026\n2;1.000;01.12.2025\n;1,00;\n";
-  await sql(cluster, "CREATE TABLE limits (id int PRIMARY KEY, credit_limit numeric, since date)");
+  await runSql(
+    cluster,
+    "CREATE TABLE limits (id int PRIMARY KEY, credit_limit numeric, since date)",
+  );
   await page.goto("/processes");
   await user.press("New process");
   await user.click(dialog.getByText("Watched folder to database"));
@@ -287,9 +279,7 @@ test("a file's notation is converted for an existing table", async ({ page, user
   await user.upload(field(page, "Your file"), "limits.csv", rows);
   await expect(dialog).toContainText("1.000 in Credit Limit can be read in two ways");
   await user.choose(field(page, "Key"), "id");
-  await enterDatabase(user, page.getByRole("group", { name: "folder-to-database-db" }), cluster);
-  await user.type(field(page, "Folder"), cluster.folder);
-  await user.press("Create draft");
+  await connectFile(page, user, "folder-to-database", cluster);
   await expect(page.getByRole("button", { name: "No problems" })).toBeVisible();
   await user.press("Deploy");
   await user.click(dialog.getByRole("button", { name: "Deploy", exact: true }));
@@ -298,7 +288,7 @@ test("a file's notation is converted for an existing table", async ({ page, user
   writeFileSync(join(cluster.folder, "limits.csv"), rows);
   const stored = "SELECT credit_limit::float8, since::text FROM limits ORDER BY id";
   await expect
-    .poll(() => sql(cluster, stored), { timeout: 60_000 })
+    .poll(() => runSql(cluster, stored), { timeout: 60_000 })
     .toEqual([
       [1234.5, "2026-02-23"],
       [1000, "2025-12-01"],

@@ -18,6 +18,24 @@ export function errorLines(folder: string) {
 export const field = (scope: Page | Locator, label: string) =>
   scope.getByLabel(label, { exact: true });
 
+/** Run a statement in the cluster's database, and return its rows. */
+export async function runSql({ systems }: EmptyCluster, statement: string) {
+  const body = JSON.stringify([statement]);
+  return (await (await fetch(`${systems}/control/sql`, { method: "POST", body })).json())[0];
+}
+
+/** Finish a template's form for a file: name its database and its folder, and create the draft. */
+export async function connectFile(
+  page: Page,
+  user: NewUser,
+  template: string,
+  cluster: EmptyCluster,
+) {
+  await enterDatabase(user, page.getByRole("group", { name: `${template}-db` }), cluster);
+  await user.type(field(page, "Folder"), cluster.folder);
+  await user.press("Create draft");
+}
+
 export async function enterDatabase(user: NewUser, form: Locator, { database }: EmptyCluster) {
   await user.type(field(form, "Host"), "127.0.0.1");
   await user.type(field(form, "Port"), String(database.port));

@@ -2,7 +2,7 @@
 
 import { expect } from "../fixtures";
 import { test } from "./newUser";
-import { enterDatabase, field } from "./systems";
+import { enterDatabase, field, runSql } from "./systems";
 
 const PROCESS = `molecule: 2
 process: orders
@@ -28,11 +28,7 @@ test("a map inside a transaction gets one line", async ({ page, user, cluster, r
   test.setTimeout(240_000);
   const dialog = page.getByRole("dialog");
   const source = field(page, "Source fields");
-  async function sql(statement: string) {
-    const body = JSON.stringify([statement]);
-    const response = await fetch(`${cluster.systems}/control/sql`, { method: "POST", body });
-    return (await response.json())[0];
-  }
+  const sql = (statement: string) => runSql(cluster, statement);
   async function post(path: string, data: object) {
     const headers = { authorization: `Bearer ${cluster.adminToken}` };
     const response = await request.post(`${cluster.url}/api/v1/${path}`, { headers, data });

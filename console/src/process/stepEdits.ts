@@ -75,6 +75,11 @@ export function insertStep(text: string, slot: Slot, step: Fields): string {
   return spliceSteps(text, slotKeyPath(slot), 0, [step]);
 }
 
+/** Replace consecutive steps of one list with a single step. */
+export function replaceSteps(text: string, steps: readonly Step[], step: Fields): string {
+  return spliceSteps(text, steps[0]!.keyPath, steps.length, [step]);
+}
+
 export function removeStep(text: string, step: Step): string {
   return spliceSteps(text, step.keyPath, 1, []);
 }

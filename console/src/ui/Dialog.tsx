@@ -24,37 +24,45 @@ interface DialogProps {
   children: ReactNode;
 }
 
-const DismissContext = createContext(() => {});
+/** Runs an action that discards the dialog's input, once the user agrees. The default closes it. */
+const DismissContext = createContext<(discard?: () => void) => void>((discard) => discard?.());
 
 /** A modal dialog, which is open for as long as it is rendered. It asks before it loses input. */
 export function Dialog({ title, size, isUnsaved, isPersistent, onClose, children }: DialogProps) {
   const [scope] = useState(() => new InputScope());
-  const [isAsking, setAsking] = useState(false);
-  const dismiss = () => (scope.isUnsaved ? setAsking(true) : onClose());
+  const [asked, setAsked] = useState<{ discard?: () => void }>();
+  const dismiss = (discard?: () => void) =>
+    scope.isUnsaved ? setAsked({ discard }) : (discard ?? onClose)();
   const watch = useCallback((element: HTMLElement | null) => scope.watch(element), [scope]);
   return (
     <ModalOverlay
       isOpen
       isKeyboardDismissDisabled={isPersistent}
-      onOpenChange={dismiss}
+      onOpenChange={() => dismiss()}
       className="overlay"
     >
       <Modal className="dialog" data-size={size}>
         <AriaDialog ref={watch}>
           <div className="row spread">
             <Heading slot="title">{title}</Heading>
-            <Button variant="quiet" icon={X} aria-label="Close" data-icon-only onClick={dismiss} />
+            <Button
+              variant="quiet"
+              icon={X}
+              aria-label="Close"
+              data-icon-only
+              onClick={() => dismiss()}
+            />
           </div>
           <InputScopeContext value={scope}>
             <Unsaved isUnsaved={isUnsaved} />
             <DismissContext value={dismiss}>{children}</DismissContext>
           </InputScopeContext>
-          {isAsking && (
+          {asked && (
             <DiscardDialog
-              onKeep={() => setAsking(false)}
+              onKeep={() => setAsked(undefined)}
               onDiscard={() => {
-                setAsking(false);
-                onClose();
+                setAsked(undefined);
+                (asked.discard ?? onClose)();
               }}
             >
               Your changes in “{title}” have not been saved.
@@ -71,9 +79,21 @@ function Unsaved({ isUnsaved }: Pick<DialogProps, "isUnsaved">) {
   return null;
 }
 
-/** The Cancel button of a large editor. Like Escape, it asks before it discards input. */
-export function CancelButton() {
-  return <Button onClick={useContext(DismissContext)}>Cancel</Button>;
+/** Close the dialog or, with `onCancel`, a form in it. Like Escape, it asks before it loses input. */
+export function CancelButton({
+  onCancel,
+  autoFocus,
+}: {
+  onCancel?: () => void;
+  autoFocus?: boolean;
+}) {
+  const dismiss = useContext(DismissContext);
+  return (
+    // eslint-disable-next-line no-restricted-syntax -- This is the shared button.
+    <Button autoFocus={autoFocus} onClick={() => dismiss(onCancel)}>
+      Cancel
+    </Button>
+  );
 }
 
 interface DiscardProps {
@@ -185,7 +205,7 @@ export function ActionDialog<Value>(props: ActionProps<Value> & { onClose: () =>
         />
         <ErrorNotice error={action.error} renderError={props.renderError} />
         <div className="row end">
-          <Button onClick={onClose}>Cancel</Button>
+          <CancelButton />
           <Button
             type="submit"
             variant={isDestructive ? "danger" : "primary"}

@@ -8,7 +8,7 @@ import { producerOf } from "../samples/dataFlow";
 import type { SampleDocument } from "../samples/SampleProvider";
 import { isRecord } from "../samples/shape";
 import { columnPatterns, findColumn, matches, refusesNewColumns } from "./tables";
-import { tableKey, targetTable } from "./tables";
+import { describeLack, lackedColumns, tableKey, targetTable } from "./tables";
 import type { Database } from "./tables";
 
 type Inputs = Readonly<Record<string, readonly SampleDocument[]>>;
@@ -42,6 +42,30 @@ function writtenFields(step: Step, inputs: Inputs): [string[], Step, string?] {
   }
   const rows = inputOf(inputs, step).map(({ value }) => value);
   return [[...new Set(rows.filter(isRecord).flatMap(Object.keys))], step];
+}
+
+/** Return all fields that a step writes, if the step or the mapping before it lists them. */
+export function namedFields(step: Step): string[] | undefined {
+  const [fields, owner, setting] = writtenFields(step, {});
+  const isOpen = owner !== step && (owner.data.merge || owner.data.when);
+  return setting && fields.length && !isOpen
+    ? fields.map((field) => field.replace(/\[\]$/, ""))
+    : undefined;
+}
+
+/** Report each required column that a step has no value for. */
+function ofRequired(step: Step, database: Database, inputs: Inputs): Problem[] {
+  const { data, id, path, keyPath } = step;
+  const columns = database.columns[tableKey(data, targetTable(data))] ?? [];
+  const [sampled, , setting] = writtenFields(step, inputs);
+  const fields = setting ? namedFields(step) : sampled;
+  if (!fields?.length) return [];
+  const parent = isRecord(data.where) ? Object.keys(data.where) : [];
+  return lackedColumns(columns, [...fields, ...parent]).map((column) => ({
+    severity: "warning",
+    message: `${describeLack(data, column)}. Give the column a value in that step.`,
+    ...{ location: id, path, keyPath: [...keyPath, "values", column] },
+  }));
 }
 
 function ofWrite(step: Step, database: Database, inputs: Inputs): Problem[] {
@@ -79,5 +103,6 @@ export function columnProblems(process: Process, database: Database, inputs: Inp
   return [
     ...ofReplication(process, database),
     ...process.steps.flatMap((step) => ofWrite(step, database, inputs)),
+    ...process.steps.flatMap((step) => ofRequired(step, database, inputs)),
   ];
 }

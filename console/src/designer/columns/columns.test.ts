@@ -33,6 +33,20 @@ test("a field without a column is reported where it is mapped", () => {
   expect(flagged(`steps: [{${MAP}}, {${SAVE}, new_columns: add}]`)).toEqual([]);
 });
 
+test("a required column without a value is named, from the settings and from a run", () => {
+  const columns = COLUMNS.map((column) => ({ ...column, required: column.name === "qty" }));
+  const database = { tables: [], columns: { [tableKey({ connection: "db" }, "items")]: columns } };
+  const problems = (steps: string) =>
+    columnProblems(parseProcess(`steps: [${steps}]`), database, {}).map(({ message }) => message);
+  const named = [expect.stringContaining("items requires a value in `qty`, so step save would")];
+  expect(problems(`{${SAVE}, values: {sku: a}}`)).toEqual(named);
+  expect(problems(`{id: m, type: map, to: {sku: a}}, {${SAVE}}`)).toEqual(named);
+  expect(problems(`{id: m, type: map, merge: true, to: {sku: a}}, {${SAVE}}`)).toEqual([]);
+  expect(problems(`{${SAVE}, values: {sku: a, QTY: b}}`)).toEqual([]);
+  const effects = [{ step: "save", sent: [{ sku: "A" }, { sku: "B", qty: 1 }] }];
+  expect(refusedRows(parseProcess(`steps: [{${SAVE}}]`), database, effects)).toEqual(named);
+});
+
 test.each([
   ["items.cots", 1],
   ["itmes.cost", 1],

@@ -5,7 +5,8 @@ import type { Process } from "@/process/model";
 import { plural } from "@/ui/format";
 import type { Column } from "../forms/database";
 import { isRecord } from "../samples/shape";
-import { findColumn, refusesNewColumns, tableKey, targetTable } from "./tables";
+import { describeLack, findColumn, lackedColumns, refusesNewColumns } from "./tables";
+import { sentRows, tableKey, targetTable } from "./tables";
 import type { Database } from "./tables";
 
 const NUMBER = /^[+-]?(?=\.?\d)0*(\d*)(?:\.(\d*?)0*)?$/;
@@ -68,13 +69,13 @@ export function remedy(problem: string): string {
 
 export function valueProblem(
   value: unknown,
-  { type, nullable, key }: Omit<Column, "name">,
+  { type, nullable, key, required }: Omit<Column, "name">,
   step: Fields,
 ) {
   const isTyped = [INTEGER_TYPE, NUMBER_TYPE, /^(date|time|bool)/].some((one) => one.test(type));
   if (value === "" && isTyped) return nullable ? undefined : "is not allowed";
   // The database may generate a key.
-  if (value === null) return nullable || key ? undefined : "is not allowed";
+  if (value === null) return nullable || (key && !required) ? undefined : "is not allowed";
   if (isRecord(value) && isScalarType(type)) return "is an object";
   if (Array.isArray(value) && isScalarType(type)) return "is a list";
   if ((typeof value !== "string" && typeof value !== "number") || type.endsWith("]")) return;
@@ -90,6 +91,8 @@ export function valueProblem(
 
 function* rowProblems(row: Fields, columns: readonly Column[], step: Fields) {
   const table = String(step.table);
+  for (const name of lackedColumns(columns, Object.keys(row)))
+    yield { text: describeLack(step, name), fix: " Give the column a value in that step." };
   for (const [field, value] of Object.entries(row)) {
     const column = findColumn(columns, field);
     if (!column && refusesNewColumns(step))
@@ -115,8 +118,7 @@ export function refusedRows(
     const step = process.byPath.get(path)?.data ?? {};
     const columns = database.columns[tableKey(step, targetTable(step))];
     if (!columns) continue;
-    const rows = step.type === "sql.replace" && isRecord(sent) ? sent.rows : sent;
-    for (const row of [rows].flat().filter(isRecord)) {
+    for (const row of sentRows(step, sent)) {
       for (const { text, fix } of rowProblems(row, columns, step)) {
         counts.set(text, { fix, count: (counts.get(text)?.count ?? 0) + 1 });
       }

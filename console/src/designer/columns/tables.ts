@@ -2,6 +2,7 @@
 
 import type { Fields } from "@/process/document";
 import type { Column } from "../forms/database";
+import { isRecord } from "../samples/shape";
 
 /** The parts of the databases' catalogs that have been read. */
 export interface Database {
@@ -28,6 +29,24 @@ export function findColumn(columns: readonly Column[], field: string): Column | 
     columns.find(({ name }) => name === field) ??
     columns.find(({ name }) => name.toLowerCase() === field.toLowerCase())
   );
+}
+
+/** Return the rows of one request of a draft run. */
+export function sentRows(step: Fields, sent: unknown): Fields[] {
+  return [step.type === "sql.replace" && isRecord(sent) ? sent.rows : sent].flat().filter(isRecord);
+}
+
+/** Return the names of the required columns that a row with these fields leaves out. */
+export function lackedColumns(columns: readonly Column[], fields: readonly string[]): string[] {
+  const written = fields.map((field) => findColumn(columns, field.replace(/\[\]$/, "")));
+  return columns.filter((each) => each.required && !written.includes(each)).map(({ name }) => name);
+}
+
+export const LACKS = "requires a value in";
+
+export function describeLack({ id, table, type }: Fields, column: string): string {
+  const when = type === "sql.upsert" ? " for each new row" : "";
+  return `The table ${String(table)} ${LACKS} \`${column}\`, so step ${String(id)} would fail${when}`;
 }
 
 export function refusesNewColumns(step: Fields): boolean {

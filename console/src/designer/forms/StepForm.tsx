@@ -108,7 +108,7 @@ function Sections({ catalog, ...given }: StepFormProps & { catalog: Catalog }) {
   const { environment, files } = useSamples();
   const imported = useImported(environment, files);
   const errorFile = placement && <FailedDocuments placement={placement} />;
-  const sqlFields = useSqlFields(component, value, onChange, errorFile);
+  const sqlFields = useSqlFields(component, value, onChange, errorFile, placement);
   const listenerFields = useListenerFields(value, onChange);
   const singerFields = useSingerFields(component, value);
   if (kind !== "process" && !component) {

@@ -19,6 +19,8 @@ export interface Column {
   key: boolean;
   /** Whether the database always computes the value. */
   generated?: boolean;
+  /** Whether a new row must have a value, because the column has no default. */
+  required?: boolean;
 }
 
 const STEP = "describe";

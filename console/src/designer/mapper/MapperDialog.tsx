@@ -1,6 +1,6 @@
 import { useEffect, useEffectEvent, useMemo, useState } from "react";
 import { valueAt } from "@/process/document";
-import { Button, Checkbox, Dialog } from "@/ui";
+import { Button, CancelButton, Checkbox, Dialog } from "@/ui";
 import { DiscardDialog } from "@/ui/Dialog";
 import type { Placement } from "../forms/context";
 import type { OnChange } from "../forms/editors";
@@ -97,7 +97,7 @@ export default function MapperDialog({
     >
       <Mapper {...{ history, step, settings, neighbours, placement, addsCombine }} onApply={apply}>
         <Checkbox label="Keep unmapped input fields" checked={merge} onChange={setMerge} />
-        <Button onClick={close}>Cancel</Button>
+        <CancelButton />
       </Mapper>
       {isConfirming && (
         <DiscardDialog onKeep={() => setConfirming(false)} onDiscard={discard}>

@@ -1,7 +1,16 @@
 import { keepPreviousData, useQuery } from "@tanstack/react-query";
 import { useCallback, useId, useMemo, useState } from "react";
 import { request } from "@/api/client";
-import { Button, Checkbox, Dialog, ErrorNotice, Notice, Select, TextField } from "@/ui";
+import {
+  Button,
+  CancelButton,
+  Checkbox,
+  Dialog,
+  ErrorNotice,
+  Notice,
+  Select,
+  TextField,
+} from "@/ui";
 import { FormContext } from "../forms/context";
 import { useSettled } from "../forms/useSettled";
 import { useSamples } from "../samples/SampleProvider";
@@ -124,7 +133,7 @@ export default function ImportSchemaDialog({ taken, onImport, onClose }: Props) 
         <Notice tone="warning">This replaces the schema {name}, which others may use.</Notice>
       )}
       <div className="row end">
-        <Button onClick={onClose}>Cancel</Button>
+        <CancelButton />
         <Button
           variant="primary"
           busy={settled !== wanted || query.isFetching}

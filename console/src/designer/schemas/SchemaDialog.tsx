@@ -1,5 +1,5 @@
 import { useState } from "react";
-import { Button, Dialog, Loaded, Notice, TextArea } from "@/ui";
+import { Button, CancelButton, Dialog, Loaded, Notice, TextArea } from "@/ui";
 import { useDeployedFiles } from "../forms/useDeployedFiles";
 import { useSettled } from "../forms/useSettled";
 import { useSamples } from "../samples/SampleProvider";
@@ -42,7 +42,7 @@ export default function SchemaDialog({ name, onClose }: { name: string; onClose:
       </Loaded>
       {edited !== undefined && (
         <div className="row end">
-          <Button onClick={onClose}>Cancel</Button>
+          <CancelButton />
           <Button
             variant="primary"
             busy={edited !== settled || query.isLoading}

@@ -3,7 +3,7 @@ import { useState } from "react";
 import { request } from "@/api/client";
 import { useAction, useRead } from "@/api/queries";
 import { findConnection } from "@/pages/design/draft/connections";
-import { Button, Checkbox, Dialog, ErrorNotice, Notice, toast } from "@/ui";
+import { Button, CancelButton, Checkbox, Dialog, ErrorNotice, Notice, toast } from "@/ui";
 import { DialogButton } from "@/ui/DialogButton";
 import { DestinationFields } from "./DestinationFields";
 import { CHANNELS, covers, EMPTY_DESTINATION, routeName, switchedOff } from "./failureRoutes";
@@ -111,7 +111,7 @@ export function FailureDialog({ environment, process, onClose }: Scope & { onClo
         />
         <ErrorNotice error={save.error ?? switchOff.error ?? query.error} />
         <div className="row end">
-          <Button onClick={onClose}>Cancel</Button>
+          <CancelButton />
           <Button type="submit" variant="primary" busy={save.isPending} disabled={!query.data}>
             {existing?.failures ? "Replace" : "Save"} and send a test
           </Button>

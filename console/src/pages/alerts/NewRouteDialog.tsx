@@ -1,7 +1,7 @@
 import { useState } from "react";
 import { request } from "@/api/client";
 import { useAction } from "@/api/queries";
-import { Button, Dialog, ErrorNotice, TextField, toast } from "@/ui";
+import { Button, CancelButton, Dialog, ErrorNotice, TextField, toast } from "@/ui";
 import { DestinationFields } from "./DestinationFields";
 import { EMPTY_DESTINATION } from "./failureRoutes";
 import { saveRoute, sendTest } from "./routeActions";
@@ -52,7 +52,7 @@ export function NewRouteDialog({ environment, onCreated, onClose, ...props }: Pr
         <DestinationFields value={destination} onChange={setDestination} />
         <ErrorNotice error={save.error} />
         <div className="row end">
-          <Button onClick={onClose}>Cancel</Button>
+          <CancelButton />
           <Button type="submit" variant="primary" busy={save.isPending}>
             Save and send a test
           </Button>

@@ -58,7 +58,7 @@ export default function ConnectionDialog({ name, onClose, ...props }: Props) {
     .map((use) => use.process);
   const isFileFixed = props.isFileFixed || users.length > 0;
   const needsApproval = items.some(
-    (each) => each.environment === environment && each.promotion_rule?.includes("approval"),
+    (each) => each.environment === environment && each.needs_approval,
   );
 
   async function save(connection: Connection, changed: Files) {
@@ -133,7 +133,6 @@ export default function ConnectionDialog({ name, onClose, ...props }: Props) {
               isFileFixed={isFileFixed}
               saveLabel={needsApproval ? "Request approval" : undefined}
               onSave={save}
-              onCancel={onClose}
               environmentField={
                 <Select
                   label="Environment"

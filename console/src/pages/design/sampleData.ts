@@ -19,6 +19,8 @@ export type SampleData = {
   /** The template's steps and test cases as JSON, to recognize what the user has changed. */
   templateSteps?: string;
   templateCases?: string[];
+  /** Those of the template's test cases that no longer fit the draft, until they are restored. */
+  setAsideCases?: string[];
   /** The version that was last sent for approval. */
   requestedVersion?: string;
   /** The draft's `base_files` once that version is approved. */

@@ -1,10 +1,10 @@
-/** A template's test cases describe invented data, so they go when it is adapted to real data. */
+/** A template's test cases describe invented data, so they are set aside when it is adapted to real data. */
 
 import { fieldsAt, findFile } from "./files";
 import type { Files } from "./files";
 import { sampleDataOfCase } from "./sampleData";
 import type { SampleData } from "./sampleData";
-import { listCases, withoutCase } from "./testCases";
+import { listCases, withCase, withoutCase } from "./testCases";
 import type { TestCase } from "./testCases";
 
 function stepsOf(files: Files, process: string): string {
@@ -37,15 +37,28 @@ export function predatesSteps(
   return isOriginal && stepsOf(files, process) !== templateSteps;
 }
 
-/** Remove the template's unedited test cases, if both its data and its steps were changed. */
-export function withoutOutdatedCases(files: Files, process: string, data: SampleData): Files {
-  if (!Array.isArray(data.templateCases)) return files;
+/** Set aside the template's unedited test cases, if both its data and its steps were changed. */
+export function withoutOutdatedCases(files: Files, process: string, data: SampleData) {
+  if (!Array.isArray(data.templateCases)) return undefined;
   const cases = listCases(files);
   const originals = cases.filter((each) => predatesSteps(files, process, data, each));
   const inputOf = ({ sample, answers }: SampleData) => JSON.stringify([sample?.documents, answers]);
   const usesExample = cases.some(
     ({ fields }) => inputOf(sampleDataOfCase(fields)) === inputOf(data),
   );
-  if (usesExample) return files;
-  return originals.reduceRight(withoutCase, files);
+  if (usesExample || !originals.length) return undefined;
+  const setAsideCases = originals.map(({ fields }) => JSON.stringify(fields));
+  return {
+    files: originals.reduceRight(withoutCase, files),
+    sample_data: { ...data, setAsideCases },
+  };
+}
+
+/** Bring back the test cases that were set aside. They are the user's own from then on. */
+export function withRestoredCases(files: Files, process: string, data: SampleData) {
+  const cases = (data.setAsideCases ?? []).map((text) => JSON.parse(text) as { name: string });
+  return {
+    files: cases.reduce((all, fields) => withCase(all, process, fields), files),
+    sample_data: { ...data, setAsideCases: undefined, templateCases: undefined },
+  };
 }

@@ -44,7 +44,8 @@ export default function ChangePage() {
             )}
             {change.status === "outdated" && (
               <Notice tone="warning">
-                The environment has changed since this request was made. Request the change again.
+                Something that this request changes or uses has changed since it was made. Request
+                the change again.
               </Notice>
             )}
             <Summary change={change} />

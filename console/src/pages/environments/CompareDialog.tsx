@@ -5,11 +5,19 @@ import { useVersions } from "@/ui/Version";
 import { Review } from "./review/Review";
 import type { Deployment } from "./stages";
 
-export function VersionDiff({ process, from, to }: { process: string; from?: string; to: string }) {
+interface DiffProps {
+  process: string;
+  from?: string;
+  to: string;
+  /** The environment whose existing connections and tables are not shown as new. */
+  target?: string;
+}
+
+export function VersionDiff({ process, from, to, target }: DiffProps) {
   const query = useRead(
     "/processes/{process}/diff",
-    { path: { process }, query: { from, to } },
-    { staleTime: "static", refetchInterval: false },
+    { path: { process }, query: { from, to, target } },
+    { staleTime: target ? 0 : "static", refetchInterval: false },
   );
   return (
     <Loaded query={query}>

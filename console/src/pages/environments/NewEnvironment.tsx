@@ -5,7 +5,7 @@ import { useState } from "react";
 import { ApiError, request } from "@/api/client";
 import type { Schema } from "@/api/client";
 import { queryClient, useAction } from "@/api/queries";
-import { Button, Dialog, ErrorNotice, TextField, toast } from "@/ui";
+import { Button, CancelButton, Dialog, ErrorNotice, TextField, toast } from "@/ui";
 import type { ButtonProps } from "@/ui/Button";
 import { DialogButton } from "@/ui/DialogButton";
 import styles from "./switches.module.css";
@@ -21,7 +21,8 @@ const KINDS = [
   {
     kind: "production",
     label: "Production",
-    meaning: "Documents are not recorded, and drafts never write.",
+    meaning:
+      "Documents are not recorded, drafts never write, and a designer’s changes need approval.",
   },
 ] as const;
 
@@ -101,11 +102,11 @@ function NewEnvironmentDialog({ onCreated, onClose }: Props & { onClose: () => v
               <small>{each.meaning}</small>
             </label>
           ))}
-          <small>You can change both switches later, on the environment’s page.</small>
+          <small>You can change all of this later, on the environment’s page.</small>
         </fieldset>
         <ErrorNotice error={action.error} />
         <div className="row end">
-          <Button onClick={onClose}>Cancel</Button>
+          <CancelButton />
           <Button type="submit" variant="primary" busy={action.isPending}>
             Create environment
           </Button>

@@ -22,6 +22,7 @@ export const CONDITIONS: Record<string, { label: string; meaning: string }> = {
   tests: { label: "Tests", meaning: "Each new version has test cases, and they pass" },
   lint: { label: "Lint", meaning: "Each new version has no lint warnings" },
   owner: { label: "Owner", meaning: "Each new version names an owner" },
+  deployer: { label: "Deployer", meaning: "A deployer approves each change of a designer" },
 };
 
 export function ruleOf(environments: Target[], name: string): string[] {

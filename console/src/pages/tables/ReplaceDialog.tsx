@@ -48,7 +48,8 @@ export function ReplaceDialog({ environment, path, name, restored, onClose, ...p
   const planning = useAction(async (source: File | string) => {
     const { text, warnings } = await readCsv(source);
     const files = { [path]: text };
-    const { promotion_rule: rule } = await request("get", "/environments/{environment}", target);
+    const policy = await request("get", "/environments/{environment}", target);
+    const rule = [...policy.promotion_rule, ...(policy.needs_approval ? ["approval"] : [])];
     // Under such a rule, a plan fails without test cases. The deployment still runs all checks.
     const plan = rule.includes("tests")
       ? undefined

@@ -1,7 +1,7 @@
 import { Table2 } from "lucide-react";
 import { useState } from "react";
 import type { Fields } from "@/process/document";
-import { Button, Checkbox, Dialog, Loading, Notice, Select, TextField } from "@/ui";
+import { Button, CancelButton, Checkbox, Dialog, Loading, Notice, Select, TextField } from "@/ui";
 import { DialogButton } from "@/ui/DialogButton";
 import { useColumns, useTables } from "../database";
 import type { OnChange } from "../editors";
@@ -127,7 +127,7 @@ function PickerDialog({ value, onChange, onClose }: Props & { onClose: () => voi
         </small>
       )}
       <div className="row end">
-        <Button onClick={onClose}>Cancel</Button>
+        <CancelButton />
         <Button
           variant="primary"
           disabledReason={

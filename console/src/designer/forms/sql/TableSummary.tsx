@@ -33,6 +33,8 @@ interface Props {
   sampleFields: readonly string[];
   isWrite: boolean;
   hasKey: boolean;
+  /** Whether the table fits a nested list, so that matching the document's own fields would mislead. */
+  fitsNestedList: boolean;
   value: Fields;
   onChange: OnChange;
 }
@@ -49,8 +51,8 @@ function MissingTable({ table, sampleFields, isWrite, hasKey, value, onChange }:
     return (
       <small>
         The first run creates {table} with{" "}
-        {names.length ? `${columns} ${names.join(", ")}` : "a column for each field"}. Each column
-        gets the type that its field has at the source, or else the type of its values.
+        {names.length ? `${columns} ${names.join(", ")}` : "a column for each field"}. Deploy shows
+        their types, and lets you change them.
       </small>
     );
   }
@@ -111,7 +113,7 @@ export function TableSummary(props: Props) {
           </li>
         ))}
       </ul>
-      {isWrite && <UnknownFields {...props} />}
+      {isWrite && !props.fitsNestedList && <UnknownFields {...props} />}
     </>
   );
 }

@@ -5,12 +5,15 @@ import { Select } from "@/ui";
 import { useStepSample } from "../../samples/SampleProvider";
 import { isRecord } from "../../samples/shape";
 import type { Component } from "../components";
+import type { Placement } from "../context";
 import { useColumns, useTables } from "../database";
 import type { OnChange } from "../editors";
 import type { FieldChanges } from "../refinements";
 import { useSettled } from "../useSettled";
+import { matchNestedList } from "./nestedRows";
 import { ReplicationPicker } from "./ReplicationPicker";
 import { ReadProblem, TableSummary } from "./TableSummary";
+import { WriteAdvice } from "./WriteAdvice";
 
 const COLUMN_FIELDS = ["key", "watermark", "mark", "returning"];
 
@@ -35,12 +38,31 @@ function useDefaultKey(
   });
 }
 
+/** Stop creating the table once the user chooses one that exists, and resume if they go on typing. */
+function useCreateUnlessChosen(
+  table: string,
+  exists: boolean | undefined,
+  value: Fields,
+  onChange: OnChange,
+) {
+  const seen = useRef({ table: asText(value.table), isCleared: false });
+  useEffect(() => {
+    if (!table || exists === undefined || table === seen.current.table) return;
+    const creates = Boolean(value.create) || seen.current.isCleared;
+    seen.current = { table, isCleared: creates && exists };
+    if (!creates || Boolean(value.create) !== exists) return;
+    onChange(["create"], exists ? undefined : true);
+    if (value.column_types) onChange(["column_types"], undefined);
+  });
+}
+
 /** Return the changes that offer a database's tables and columns in the form of an SQL component. */
 export function useSqlFields(
   component: Component | undefined,
   value: Fields,
   onChange: OnChange,
   errorFile: ReactNode,
+  placement?: Placement,
 ): FieldChanges {
   const fields = (component?.connector === "sql" && component.fields.properties) || {};
   const isQuery = component?.type === "sql.query" && !value.statement;
@@ -57,6 +79,7 @@ export function useSqlFields(
     value,
     onChange,
   );
+  useCreateUnlessChosen(table, columns.data && columns.data.length > 0, value, onChange);
 
   const problem = <ReadProblem query={tables.error ? tables : columns} />;
   if (isQuery && connection) {
@@ -97,7 +120,11 @@ export function useSqlFields(
               columns={columns.data}
               isWrite={!!fields.create}
               hasKey={!!fields.match}
+              fitsNestedList={!!placement && !!matchNestedList(value, shape, columns.data)}
             />
+          )}
+          {columns.data && fields.create && placement && (
+            <WriteAdvice {...{ placement, shape }} columns={columns.data} />
           )}
           {typed && errorFile}
         </>
@@ -110,6 +137,7 @@ export function useSqlFields(
       description: "Without values, each field goes to the column of its name.",
     },
     create: { label: "Create the table if it is missing", description: undefined },
+    column_types: { label: "Types of the created columns" },
     new_columns: {
       label: "Fields without a column",
       choiceLabels: { fail: "Fail the document", add: "Add columns", ignore: "Ignore them" },

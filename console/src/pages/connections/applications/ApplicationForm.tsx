@@ -9,7 +9,7 @@ import { SiteChoice } from "@/designer/site/SiteChoice";
 import { PLACEHOLDER, valuesOf, withConnection } from "@/pages/design/draft/connections";
 import type { Connection } from "@/pages/design/draft/connections";
 import type { Files } from "@/pages/design/files";
-import { Badge, Button, ErrorNotice, TextField, toast } from "@/ui";
+import { Badge, Button, CancelButton, ErrorNotice, TextField, toast } from "@/ui";
 import { ManualLink } from "@/ui/ManualLink";
 import { AccountField } from "../form/AccountField";
 import { checkConnection, Result } from "../form/ConnectionTest";
@@ -31,7 +31,7 @@ interface Props {
   onSave: (connection: Connection, profile: Files) => Promise<unknown>;
   /** Continues in the form that has every setting of the connector. */
   onCustomize?: (connection: Connection, profile: Files) => void;
-  onCancel: () => void;
+  onCancel?: () => void;
 }
 
 function About({ application }: { application: Application }) {
@@ -192,7 +192,7 @@ export function ApplicationForm(props: Props) {
             Show all settings
           </Button>
         )}
-        <Button onClick={props.onCancel}>Cancel</Button>
+        <CancelButton onCancel={props.onCancel} />
         {hasFailed && (
           <Button
             busy={saving.isPending}

@@ -8,7 +8,7 @@ import type { Connection } from "@/pages/design/draft/connections";
 import { NAME, NAME_RULE } from "@/pages/design/files";
 import type { Files } from "@/pages/design/files";
 import { OverrideNotice } from "@/pages/sites/table/SiteAddresses";
-import { Button, ErrorNotice, Select, TextField } from "@/ui";
+import { Button, CancelButton, ErrorNotice, Select, TextField } from "@/ui";
 import { ApplicationForm } from "../applications/ApplicationForm";
 import { ApplicationSearch } from "../applications/ApplicationSearch";
 import { useApplications, useOwnProfiles } from "../applications/profiles";
@@ -42,7 +42,8 @@ interface Props {
    */
   onSave: (connection: Connection, files: Files, profile: Files) => unknown;
   onImport?: () => void;
-  onCancel: () => void;
+  /** The default closes the dialog. */
+  onCancel?: () => void;
 }
 
 /** Leaves room for a number in a name of 63 characters. */
@@ -208,7 +209,7 @@ export function ConnectionEditor(props: Props) {
       />
       <ErrorNotice error={saving.error} />
       <div className={`row end ${styles.buttons}`}>
-        <Button onClick={props.onCancel}>Cancel</Button>
+        <CancelButton onCancel={props.onCancel} />
         <Button
           variant="primary"
           busy={saving.isPending}

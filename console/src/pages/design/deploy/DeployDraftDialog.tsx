@@ -75,17 +75,13 @@ export function DeployDraftDialog(props: Props) {
 /** Review the plan, and deploy only if the active version is still the one that it compared with. */
 function ReviewDialog(props: Props & { onReadyToStart: () => void }) {
   const { workspace, isFromFiles, onOpenConnections, onReadyToStart, onClose } = props;
-  const {
-    environment,
-    process,
-    files,
-    base_version,
-    base_files,
-    sample_data: data,
-    edit,
-  } = workspace;
+  const { environment, process, base_version, base_files, sample_data: data, edit } = workspace;
   const [triggerOn, setTriggerOn] = useState<boolean>();
   const merge = useMerge(environment);
+  const [isNew, setNew] = useState(false);
+  const isSync = hasSync(workspace);
+  const source = useSourceCheck(workspace, isNew && !isSync, props.onUseData);
+  const { files } = source;
   const body = { files, base_version, base_files, ...merge.body };
   const [changesOthers, setChangesOthers] = useState(false);
   const query = { environment, process, trigger_on: triggerOn };
@@ -99,12 +95,7 @@ function ReviewDialog(props: Props & { onReadyToStart: () => void }) {
   const title = `Deploy ${process} to ${environment}`;
   const plan = planning.data;
   const planned = plan?.processes[0];
-  const isSync = hasSync(workspace);
-  const source = useSourceCheck(
-    workspace,
-    !isSync && !!planned && !planned.active_version,
-    props.onUseData,
-  );
+  if (planned && isNew !== !planned.active_version) setNew(!isNew);
   const mayList = useCan()({ permission: "connection.list", environment });
   const dependencies = useRead(
     "/environments/{environment}/dependencies",
@@ -172,8 +163,9 @@ function ReviewDialog(props: Props & { onReadyToStart: () => void }) {
   async function deploy(reason: string, _tests: unknown, acceptance: Acceptance) {
     const paths = plan?.version_paths ?? [];
     if (plan?.needs_approval) {
-      const requestedBase = baseAfterDeploying(workspace, paths);
+      const requestedBase = baseAfterDeploying({ files, base_files }, paths);
       edit(({ sample_data }) => ({
+        files,
         sample_data: { ...sample_data, requestedVersion: version, requestedBase },
       }));
     }

@@ -3,6 +3,9 @@ import { useMemo, useState } from "react";
 import { READ_ONCE } from "@/api/queries";
 import { columnProblems } from "@/designer/columns/columnProblems";
 import { refusedRows } from "@/designer/columns/refusedRows";
+import { separateWrites } from "@/designer/columns/separateWrites";
+import { LACKS, targetTable } from "@/designer/columns/tables";
+import { TransactionAdvice } from "@/designer/columns/TransactionAdvice";
 import { useDatabase } from "@/designer/columns/useDatabase";
 import { useComponents } from "@/designer/forms/components";
 import { Prose } from "@/designer/forms/Hint";
@@ -14,26 +17,43 @@ import type { Workspace } from "../draft/workspace";
 import { findFile } from "../files";
 import { FailedResponse } from "../run/LiveStep";
 import { Misfits } from "../run/RefusedRows";
+import { runBody, runDraft } from "../run/requests";
 import type { SampleData } from "../sampleData";
-import { NewTables } from "./NewTables";
 import { checkSource } from "./realSource";
+import { useNewTables } from "./useNewTables";
 
-/** Check a draft against the columns of its tables, and a template against its real source. */
+/**
+ * Check a draft against the columns of its tables, and a template against its real source.
+ *
+ * The returned files also state the types of the columns that the draft would create.
+ */
 export function useSourceCheck(
   workspace: Workspace,
   isFirst: boolean,
   onUseData: (data: SampleData) => void,
 ) {
-  const { files, process } = workspace;
+  const { files, process, edit } = workspace;
   const path = findFile(files, "processes", process) ?? "";
   const text = files[path] ?? "";
   const model = useMemo(() => parseProcess(text), [text]);
   const database = useDatabase(workspace, model, "fetch");
   const source = useTemplateCheck(workspace, isFirst, onUseData);
+  const data = source.data ?? workspace.sample_data;
+  const body = runBody(workspace, model, data, data.sample);
+  const run = useQuery({
+    queryKey: ["rows of a draft", body],
+    queryFn: () => runDraft(body, { model, path }),
+    enabled: model.steps.some((step) => targetTable(step.data)),
+    ...READ_ONCE,
+  });
+  const effects = run.data?.effects ?? [];
+  const tables = useNewTables({ model, text }, database, effects);
+  const isChecking = database.isLoading || run.isLoading;
+  const [isAccepted, setAccepted] = useState(false);
   const wrongColumns = columnProblems(model, database, {}).map(({ message }) => message);
-  const problems = wrongColumns.length
-    ? wrongColumns
-    : refusedRows(model, database, source.effects ?? []);
+  const problems = wrongColumns.length ? wrongColumns : refusedRows(model, database, effects);
+  // A database trigger may fill such a column, so the author can overrule the check.
+  const wouldFail = problems.some((problem) => problem.includes(LACKS));
   const isFitInDoubt = !!source.effects && (database.isLoading || problems.length > 0);
   const { sample } = workspace.sample_data;
   const refusal = sample && whyRefused(model, sample);
@@ -50,16 +70,27 @@ export function useSourceCheck(
         problems={source.setAside ?? []}
       />
       <Misfits title="The draft does not fit the database" problems={problems} />
-      {!database.isLoading && !source.isBlocked && (
-        <NewTables
-          {...{ workspace, database }}
-          source={{ model, path }}
-          data={source.data ?? workspace.sample_data}
+      {wouldFail && (
+        <Checkbox
+          label="Deploy although a required column has no value"
+          checked={isAccepted}
+          onChange={setAccepted}
         />
       )}
+      {!isChecking &&
+        separateWrites(model).map((group) => (
+          <TransactionAdvice
+            key={group[0]!.path}
+            {...{ process: model, group, database }}
+            onEdit={(change) => edit(() => ({ files: { ...files, [path]: change(text) } }))}
+          />
+        ))}
+      {!isChecking && !source.isBlocked && tables.notice}
     </>
   );
-  return { isBlocked: source.isBlocked, notice };
+  const isBlocked = source.isBlocked || isChecking || (wouldFail && !isAccepted);
+  const isTyped = !isChecking && tables.text !== text;
+  return { isBlocked, notice, files: isTyped ? { ...files, [path]: tables.text } : files };
 }
 
 /** Hold back the first deployment of a template that does not fit. `effects` is set if it fits. */

@@ -52,9 +52,15 @@ export function DraftEditor({ workspace, path }: { workspace: Workspace; path: s
   const isReadOnly = !maySave(process);
   useEffect(() => {
     const kept = withoutOutdatedCases(files, process, runner.data);
-    if (isReadOnly || kept === files) return;
-    edit(() => ({ files: kept }));
-    toast("The template’s example tests were removed. Save a run as a test case to add your own.");
+    if (isReadOnly || !kept) return;
+    const { setAsideCases } = kept.sample_data;
+    edit(({ sample_data }) => ({
+      files: kept.files,
+      sample_data: { ...sample_data, setAsideCases },
+    }));
+    toast(
+      "The template’s example tests no longer fit, and were set aside. Tests can restore them.",
+    );
   }, [files, process, runner.data, isReadOnly, edit]);
 
   const lastValid = useRef(model);

@@ -7,7 +7,7 @@ import { useDeployedFiles } from "@/designer/forms/useDeployedFiles";
 import { toBase64 } from "@/designer/samples/previewFile";
 import { ConnectionForm } from "@/pages/connections/form/ConnectionForm";
 import { secretsStored } from "@/pages/connections/form/secrets";
-import { Button, Checkbox, Dialog, ErrorNotice, Notice, TextField } from "@/ui";
+import { Button, CancelButton, Checkbox, Dialog, ErrorNotice, Notice, TextField } from "@/ui";
 import { plural } from "@/ui/format";
 import { NAME, NAME_RULE } from "../files";
 import { readSettings, withConnection } from "./connections";
@@ -220,7 +220,7 @@ export function ImportApiDialog(props: Props) {
       />
       <ErrorNotice error={upload.error} />
       <div className="row end">
-        <Button onClick={props.onClose}>Cancel</Button>
+        <CancelButton />
         <Button
           variant="primary"
           icon={Upload}

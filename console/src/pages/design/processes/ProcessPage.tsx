@@ -166,8 +166,8 @@ function Deployed({ deployment, others }: { deployment: Deployment; others: Depl
                 <span title={version}>{versionName(version, deployment.version_number)}</span>
               ),
               Source: SOURCES[deployment.source ?? "files"],
-              Deployed: <Time ms={deployment.activated_at_ms} />,
-              "Deployed by": <Subject name={deployment.actor} />,
+              "Last change": <Time ms={deployment.activated_at_ms} />,
+              "Changed by": <Subject name={deployment.actor} />,
               Trigger: triggerName(deployment),
               Sites: sites && (
                 <>

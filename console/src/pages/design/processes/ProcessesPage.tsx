@@ -116,8 +116,8 @@ export default function ProcessesPage() {
                 },
                 { header: "Trigger", cell: triggerName },
                 { header: "Source", cell: (row) => SOURCES[row.source ?? "files"] },
-                { header: "Deployed", cell: (row) => <Time ms={row.activated_at_ms} /> },
-                { header: "Deployed by", cell: (row) => <Subject name={row.actor} /> },
+                { header: "Last change", cell: (row) => <Time ms={row.activated_at_ms} /> },
+                { header: "Changed by", cell: (row) => <Subject name={row.actor} /> },
               ]}
             />
           )}

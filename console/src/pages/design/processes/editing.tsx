@@ -8,7 +8,7 @@ import type { Schema } from "@/api/client";
 import { useAll } from "@/api/paging";
 import { useAction } from "@/api/queries";
 import { useCan } from "@/app/session";
-import { Button, Card, Dialog, ErrorNotice, Select, toast } from "@/ui";
+import { Button, CancelButton, Card, Dialog, ErrorNotice, Select, toast } from "@/ui";
 import { formatInstant, formatList } from "@/ui/format";
 import { findFile } from "../files";
 import { FilesWarning } from "../FilesWarning";
@@ -81,7 +81,7 @@ export function EditButton({ deployment }: { deployment: Deployment }) {
           )}
           <ErrorNotice error={create.error} />
           <div className="row end">
-            <Button onClick={() => setAsking(false)}>Cancel</Button>
+            <CancelButton />
             <Button variant="primary" busy={create.isPending} onClick={() => create.mutate()}>
               Start a new draft
             </Button>
@@ -171,7 +171,7 @@ export function TestFromDialog({ execution, deployment, onClose, ...scope }: Tes
       <small>The audit log records who views payloads.</small>
       <ErrorNotice error={save.error} />
       <div className="row end">
-        <Button onClick={onClose}>Cancel</Button>
+        <CancelButton />
         <Button
           variant="primary"
           need={{ permission: chosen ? "draft.save" : "draft.create", ...scope }}

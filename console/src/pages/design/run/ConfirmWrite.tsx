@@ -7,7 +7,7 @@ import { useAction } from "@/api/queries";
 import { useDesignSite } from "@/designer/site/designSite";
 import { withholds } from "@/designer/site/withheld";
 import { ensureEnvironment } from "@/pages/environments/NewEnvironment";
-import { Button, Dialog, ErrorNotice, Facts, LinkButton, Notice } from "@/ui";
+import { Button, CancelButton, Dialog, ErrorNotice, Facts, LinkButton, Notice } from "@/ui";
 import { download } from "@/ui/download";
 import { formatBytes, formatList } from "@/ui/format";
 import styles from "./run.module.css";
@@ -136,9 +136,7 @@ export function ConfirmWrite({ runner }: Props) {
         <Lines title={isTransaction ? "Steps" : "Settings"} values={request.settings} />
         <Content request={request} />
         <div className="row end">
-          <Button autoFocus onClick={reset}>
-            Cancel
-          </Button>
+          <CancelButton autoFocus onCancel={reset} />
           <Button icon={Send} disabled={!maySend} onClick={() => send(false)}>
             {isTransaction ? "Commit" : "Send request"}
           </Button>

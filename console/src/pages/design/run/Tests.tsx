@@ -1,12 +1,13 @@
 import { ListChecks, Pencil, Play, Trash2 } from "lucide-react";
 import { useState } from "react";
 import { useSamples } from "@/designer/samples/SampleProvider";
-import { Badge, Button, EmptyState, ErrorNotice } from "@/ui";
+import { Badge, Button, EmptyState, ErrorNotice, Notice } from "@/ui";
 import { DialogButton } from "@/ui/DialogButton";
 import type { Workspace } from "../draft/workspace";
 import { pathsIn } from "../files";
 import { Findings } from "../Findings";
 import { sampleDataOfCase } from "../sampleData";
+import { withRestoredCases } from "../templateExamples";
 import { listCases, withExpectation, withoutCase } from "../testCases";
 import type { TestCase } from "../testCases";
 import { FormDialog, TestFileDialog } from "./dialogs";
@@ -37,15 +38,31 @@ export function Tests({ workspace, runner }: { workspace: Workspace; runner: Run
     setTested(accepted);
   }
 
+  const restore = () => edit((now) => withRestoredCases(now.files, process, now.sample_data));
+  const setAside = workspace.sample_data.setAsideCases && (
+    <Notice
+      title="The template’s example tests are set aside"
+      action={
+        <Button small need={need} onClick={restore}>
+          Restore them
+        </Button>
+      }
+    >
+      They describe the template’s steps and data, and you have changed both.
+    </Notice>
+  );
   if (!paths.length) {
     return (
-      <EmptyState icon={ListChecks} title="No test cases yet">
-        Run the draft and save the run as a test case, or create one from an execution’s page.
-      </EmptyState>
+      setAside || (
+        <EmptyState icon={ListChecks} title="No test cases yet">
+          Run the draft and save the run as a test case, or create one from an execution’s page.
+        </EmptyState>
+      )
     );
   }
   return (
     <>
+      {setAside}
       <div className="row">
         <Button
           small

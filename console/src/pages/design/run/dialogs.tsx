@@ -7,7 +7,7 @@ import { useDeployedFiles } from "@/designer/forms/useDeployedFiles";
 import { valueAt } from "@/process/document";
 import { EditError, withValue } from "@/process/edit";
 import type { Fields } from "@/process/document";
-import { Button, Dialog, TextArea, TextField, toast } from "@/ui";
+import { Button, CancelButton, Dialog, TextArea, TextField, toast } from "@/ui";
 import { JsonField } from "@/ui/JsonField";
 import type { Workspace } from "../draft/workspace";
 import { environmentPath, fieldsAt, overlay } from "../files";
@@ -45,7 +45,7 @@ export function FormDialog({ confirm, onSubmit, children, ...dialog }: FormProps
       >
         {children}
         <div className="row end">
-          <Button onClick={dialog.onClose}>Cancel</Button>
+          <CancelButton />
           <Button type="submit" variant="primary">
             {confirm}
           </Button>

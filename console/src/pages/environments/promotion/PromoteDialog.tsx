@@ -105,7 +105,7 @@ export function PromoteDialog({ source, active, choices, onClose }: Props) {
         <TargetConnections
           key={target}
           {...{ source, target }}
-          needsApproval={choice.promotion_rule.includes("approval")}
+          needsApproval={rule.includes("approval")}
         />
       )}
       {asksTrigger && (
@@ -129,7 +129,7 @@ export function PromoteDialog({ source, active, choices, onClose }: Props) {
         </Notice>
       )}
       {plan.notice}
-      {isVisible && <VersionDiff process={process} from={replaced} to={version} />}
+      {isVisible && <VersionDiff process={process} from={replaced} to={version} target={target} />}
     </DeployDialog>
   );
 }

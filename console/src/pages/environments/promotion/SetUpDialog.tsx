@@ -45,7 +45,6 @@ export default function SetUpDialog(props: Props) {
         isFileFixed
         saveLabel={needsApproval ? "Request approval" : undefined}
         onSave={(_, files) => save(files)}
-        onCancel={onClose}
       />
     </Dialog>
   );

@@ -17,6 +17,14 @@ test("a designer may request a promotion to an environment that they cannot see"
   ]);
 });
 
+test("a designer requests a promotion exactly where a deployment needs approval too", () => {
+  const can = ({ permission }: Need) => permission !== "process.promote";
+  const accepting = ["dev", "test", "prod"].map(target);
+  const visible = accepting.map((each) => ({ ...each, needs_approval: each === accepting[2] }));
+  const choices = promotionChoices(source, { visible, accepting, active: [source], can });
+  expect(choices.map(({ isRequest }) => isRequest)).toEqual([false, true]);
+});
+
 test("only a user who sees every environment is told that they are in sync", () => {
   const row = (...cells: Deployment[]) => ({ cells, versions: ["a"] });
   expect(comparison(row(source), true)).toBe("");

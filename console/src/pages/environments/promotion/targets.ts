@@ -10,7 +10,7 @@ export interface Choice extends Target {
 }
 
 interface Known {
-  visible: Target[];
+  visible: (Target & { needs_approval?: boolean })[];
   /** The environments that accept the user's requests, including those that are not visible. */
   accepting: Target[];
   active: Deployment[];
@@ -30,7 +30,9 @@ export function promotionChoices(source: Deployment, known: Known): Choice[] {
     const { environment } = target;
     if (active.some((each) => each.environment === environment && each.version === version))
       return [];
-    const isRequest = !can({ permission: "process.promote", environment, process });
+    const may = (permission: string) => can({ permission, environment, process });
+    const needsApproval = visible.find((each) => each.environment === environment)?.needs_approval;
+    const isRequest = !may("process.promote") && !(may("process.apply") && needsApproval === false);
     if (isRequest && !(mayAsk && accepting.some((each) => each.environment === environment)))
       return [];
     return { ...target, isRequest, isLater: index > position };

@@ -2,7 +2,7 @@ import { Download } from "lucide-react";
 import { useState } from "react";
 import { ApiError, request } from "@/api/client";
 import { useAction, useRead } from "@/api/queries";
-import { Button, Dialog, EnvironmentSelect, ErrorNotice, Notice } from "@/ui";
+import { Button, CancelButton, Dialog, EnvironmentSelect, ErrorNotice, Notice } from "@/ui";
 import { DialogButton } from "@/ui/DialogButton";
 import { download } from "@/ui/download";
 import { formatList } from "@/ui/format";
@@ -63,7 +63,7 @@ function ExportDialog({ given, onClose }: { given?: string; onClose: () => void 
         <ErrorNotice error={save.error} />
       )}
       <div className="row end">
-        <Button onClick={onClose}>Cancel</Button>
+        <CancelButton />
         <Button
           variant="primary"
           icon={Download}

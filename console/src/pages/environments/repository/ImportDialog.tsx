@@ -4,7 +4,7 @@ import { useMemo, useRef, useState } from "react";
 import { ApiError, request } from "@/api/client";
 import { reportOf, useMerge } from "@/pages/design/deploy/useMerge";
 import type { Acceptance } from "@/pages/design/replay/useAcceptance";
-import { Button, Checkbox, Dialog, Loading, Notice, Select } from "@/ui";
+import { Button, CancelButton, Checkbox, Dialog, Loading, Notice, Select } from "@/ui";
 import { plural } from "@/ui/format";
 import { DeployDialog } from "../DeployDialog";
 import { byStage } from "../stages";
@@ -51,7 +51,7 @@ export default function ImportDialog({ onClose }: { onClose: () => void }) {
         </Notice>
       )}
       <div className="row end">
-        <Button onClick={onClose}>Cancel</Button>
+        <CancelButton />
         <Button icon={FolderOpen} onClick={() => folderInput.current?.click()}>
           Choose folder
         </Button>

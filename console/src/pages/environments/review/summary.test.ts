@@ -53,3 +53,17 @@ test("a change that cannot be put in words asks for the diff", () => {
     needsDiff: true,
   });
 });
+
+test.each([
+  ["", "column types that its first rows decide"],
+  [
+    ", column_types: {id: bigint, price: 'numeric(8,2)'}",
+    "the columns id (whole number), price (numeric(8,2))",
+  ],
+])("a step that creates its table says so: %s", (types, typing) => {
+  const step = `  - {id: save, type: sql.upsert, connection: db, table: items, create: true${types}}`;
+  const sentence = `The table items in db is created if it is missing, with ${typing}.`;
+  expect(summarize(file(`@@ -0,0 +1,2 @@\n+steps:\n+${step}\n`), []).changes).toContain(sentence);
+  const added = file(`@@ -9,1 +9,2 @@\n   - {id: last, type: log}\n+${step}\n`);
+  expect(summarize(added, [BEFORE]).changes).toContain(sentence);
+});

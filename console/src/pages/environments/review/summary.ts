@@ -1,5 +1,7 @@
 /** Describe the diff of a file in plain sentences. */
 
+import { TYPE_LABELS } from "@/designer/columns/createdColumns";
+import { targetTable } from "@/designer/columns/tables";
 import { choiceLabel } from "@/designer/forms/choiceLabels";
 import { fieldLabel, nestedLabel } from "@/designer/forms/labels";
 import { isFields, parseYaml } from "@/process/document";
@@ -98,6 +100,24 @@ function position({ list, path }: Step, other: Process): string {
   return [...branch, kept.findIndex((each) => each.path === path)].join();
 }
 
+/** Announce the tables that the steps create, unless the earlier version created the same. */
+function createdTables(before: Process | undefined, after: Process): string[] {
+  const sentences = (process?: Process) =>
+    (process?.steps ?? [])
+      .filter(({ data }) => targetTable(data) && data.create)
+      .map(({ data: { table, connection, column_types: types } }) => {
+        const columns = Object.entries(isFields(types) ? types : {}).map(
+          ([name, type]) => `${name} (${TYPE_LABELS[String(type)]?.toLowerCase() ?? String(type)})`,
+        );
+        const typing = columns.length
+          ? `the columns ${columns.join(", ")}`
+          : "column types that its first rows decide";
+        return `The table ${String(table)} in ${String(connection)} is created if it is missing, with ${typing}.`;
+      });
+  const earlier = sentences(before);
+  return [...new Set(sentences(after))].filter((sentence) => !earlier.includes(sentence));
+}
+
 function processChanges(before: Process, after: Process): string[] {
   const name = (step: Step) => `Step ${step.path}`;
   const general = ({ data }: Process) => ({ ...data, steps: null, trigger: null, options: null });
@@ -114,6 +134,7 @@ function processChanges(before: Process, after: Process): string[] {
     ...before.steps
       .filter(({ path }) => !after.byPath.has(path))
       .map((step) => `${name(step)} (${step.type}) is removed.`),
+    ...createdTables(before, after),
     ...fieldChanges("options", before.data.options, after.data.options),
     ...fieldChanges("file", general(before), general(after)),
   ];
@@ -136,11 +157,15 @@ export function summarize(file: DiffFile, copies: readonly string[]): FileSummar
   if (folder === "environments" || !file.lines.length) return counted;
   if (count("removed") === file.lines.length) return { title, changes: ["Removed."] };
   if (count("added") === file.lines.length) {
-    const steps = folder === "processes" ? parseProcess(applyDiff(file, "")!).steps : [];
+    const process = parseProcess(folder === "processes" ? applyDiff(file, "")! : "");
+    const { steps } = process;
     const names = steps.map(({ id, type }) => `${id} (${type})`).join(", ");
     return {
       title,
-      changes: [names ? `New, with ${plural(steps.length, "step")}: ${names}.` : "New."],
+      changes: [
+        names ? `New, with ${plural(steps.length, "step")}: ${names}.` : "New.",
+        ...createdTables(undefined, process),
+      ],
     };
   }
   if (folder !== "processes" && folder !== "connections") return counted;

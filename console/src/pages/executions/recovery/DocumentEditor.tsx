@@ -8,7 +8,7 @@ import type { DocumentField, Kind } from "./fields";
 import styles from "./recovery.module.css";
 
 const FIELDS_MAX = 100;
-const KINDS: { value: Kind; label: string }[] = [
+export const KINDS: { value: Kind; label: string }[] = [
   { value: "text", label: "Text" },
   { value: "number", label: "Number" },
   { value: "boolean", label: "True or false" },

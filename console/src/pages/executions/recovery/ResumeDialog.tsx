@@ -6,7 +6,7 @@ import { request } from "@/api/client";
 import { useCan } from "@/app/session";
 import { Consents } from "@/pages/failures/Consents";
 import type { Consent } from "@/pages/failures/Consents";
-import { ActionDialog, Button, Dialog, Loaded, Notice } from "@/ui";
+import { ActionDialog, Button, CancelButton, Dialog, Loaded, Notice } from "@/ui";
 import { Version } from "@/ui/Version";
 import { RetriedNotice } from "../detail/RetriedNotice";
 import { needs } from "../execution";
@@ -94,7 +94,7 @@ function Refusal(props: RecoveryProps & { reason: string; children: ReactNode })
         <RetriedNotice execution={execution} />
         {children}
         <div className="row end">
-          <Button onClick={onClose}>Cancel</Button>
+          <CancelButton />
           {hasDeadLetters && <Button onClick={openDeadLetters}>Open the dead letters</Button>}
           <Button
             variant="primary"

@@ -5,6 +5,8 @@ import { request } from "@/api/client";
 import { READ_ONCE, useAction } from "@/api/queries";
 import { Guarded } from "@/pages/executions/cells";
 import { executionHref } from "@/pages/executions/links";
+import { KINDS } from "@/pages/executions/recovery/DocumentEditor";
+import type { Kind } from "@/pages/executions/recovery/fields";
 import { Button, Card, DataTable, Dialog, ErrorNotice, Loaded, TextField, useUnsaved } from "@/ui";
 import type { Column } from "@/ui";
 import { plural } from "@/ui/format";
@@ -12,11 +14,20 @@ import { ErrorText } from "../Advice";
 import { Consents } from "../Consents";
 import type { Consent } from "../Consents";
 import { RefusalAdvice } from "../RefusalAdvice";
-import { cellsOf, isWholeInput, lineOf } from "../unreadRows";
+import { cellsOf, isUnread, isWholeInput, lineOf } from "../unreadRows";
 import styles from "./corrections.module.css";
 import { planRedrive, redrive } from "./redrives";
 import type { Outcome } from "./redrives";
-import { columnOf, columnsOf, corrected, isEdited, patternOf, rowsOf } from "./rows";
+import {
+  columnOf,
+  columnsOf,
+  corrected,
+  edited,
+  isChanged,
+  isEdited,
+  patternOf,
+  rowsOf,
+} from "./rows";
 import type { Edits, Row } from "./rows";
 
 /** Correct the documents of open dead letters in a grid, and redrive the changed ones. */
@@ -44,6 +55,7 @@ export default function CorrectionsDialog({
   );
 }
 
+const CELL_KINDS = KINDS.filter(({ value }) => value !== "list" && value !== "object");
 const idOf = (row: Row) => row.deadLetter.id;
 
 function Grid({ rows }: { rows: Row[] }) {
@@ -70,23 +82,46 @@ function Grid({ rows }: { rows: Row[] }) {
   function cell(row: Row, column: string, header: string) {
     const field = row.fields.find((each) => columnOf(each) === column);
     if (!field || field.kind === "list" || field.kind === "object") return null;
-    const text = edits[idOf(row)]?.[column] ?? field.text;
+    const own = edits[idOf(row)];
+    const now = edited(field, own);
+    const isSent = Boolean(outcomes[idOf(row)]?.execution);
+    const change = (part: Edits[string]) => {
+      setEdits({ ...edits, [idOf(row)]: { ...own, [column]: { ...own?.[column], ...part } } });
+      report(row);
+    };
     // An input would drop line breaks.
     const Control = /[\r\n]/.test(field.text) ? "textarea" : "input";
     return (
-      <Control
-        className={styles.cell}
-        aria-label={`${header} of ${row.name}`}
-        title={patternOf(field) && `A ${field.kind}, such as ${field.text}`}
-        {...{ pattern: patternOf(field) }}
-        data-edited={text !== field.text}
-        readOnly={Boolean(outcomes[idOf(row)]?.execution)}
-        value={text}
-        onChange={({ target }) => {
-          setEdits({ ...edits, [idOf(row)]: { ...edits[idOf(row)], [column]: target.value } });
-          report(row);
-        }}
-      />
+      <div className={styles.typed} data-retyped={now.kind !== field.kind}>
+        <Control
+          className={styles.cell}
+          aria-label={`${header} of ${row.name}`}
+          title={
+            patternOf(now) && (now.kind === "number" ? "A number, such as 12.5" : "true or false")
+          }
+          {...{ pattern: patternOf(now) }}
+          data-edited={isChanged(field, own)}
+          readOnly={isSent}
+          value={now.text}
+          onChange={({ target }) => change({ text: target.value })}
+        />
+        {!isUnread(row.deadLetter) && (
+          <select
+            aria-label={`Type in ${row.name}: ${header}`}
+            disabled={isSent}
+            value={now.kind}
+            onChange={({ target: { value } }) =>
+              change({ kind: value as Kind, ...(value === "null" && { text: "" }) })
+            }
+          >
+            {CELL_KINDS.map(({ value, label }) => (
+              <option key={value} value={value}>
+                {label}
+              </option>
+            ))}
+          </select>
+        )}
+      </div>
     );
   }
   const columns: Column<Row>[] = [

@@ -13,8 +13,8 @@ export interface Row {
   fields: DocumentField[];
 }
 
-/** The new text of a row's cells, by `columnOf`. */
-export type Edits = Record<string, string>;
+/** The new text of a row's cells, and the type if the user has chosen one, by `columnOf`. */
+export type Edits = Record<string, Partial<Pick<DocumentField, "text" | "kind">>>;
 
 const PATTERNS: Partial<Record<DocumentField["kind"], string>> = {
   number: NUMBER_PATTERN,
@@ -72,17 +72,26 @@ export function columnsOf(rows: Row[]): [string, string][] {
 }
 
 export function isEdited({ fields }: Row, edits: Edits = {}): boolean {
-  return fields.some((field) => (edits[columnOf(field)] ?? field.text) !== field.text);
+  return fields.some((field) => isChanged(field, edits));
 }
 
-/** Build a row's document. Cells keep their type, except that null and an empty cell convert. */
+export function isChanged(field: DocumentField, edits: Edits = {}): boolean {
+  const { text, kind } = edited(field, edits);
+  return text !== field.text || kind !== field.kind;
+}
+
+/** Return a cell with its edits. It keeps its type unless one is chosen, but null becomes text. */
+export function edited(field: DocumentField, edits: Edits = {}): DocumentField {
+  const { text = field.text, kind = field.kind } = edits[columnOf(field)] ?? {};
+  return { ...field, text, kind: kind === "null" && text ? "text" : kind };
+}
+
+/** Build a row's document. An emptied number or truth value becomes null. */
 export function corrected({ fields }: Row, edits: Edits = {}): unknown {
   return fromFields(
     fields.map((field): DocumentField => {
-      const text = edits[columnOf(field)] ?? field.text;
-      if (text === field.text) return field;
-      if (!patternOf(field)) return { ...field, text, kind: "text" };
-      return { ...field, text, kind: text ? field.kind : "null" };
+      const cell = edited(field, edits);
+      return patternOf(cell) && !cell.text ? { ...cell, kind: "null" } : cell;
     }),
   );
 }

@@ -8,7 +8,16 @@ import { secretsStored, watchNewSecrets } from "@/pages/connections/form/secrets
 import { ensureEnvironment } from "@/pages/environments/NewEnvironment";
 import { TEMPLATES } from "@/templates/catalog";
 import type { Template } from "@/templates/catalog";
-import { Button, Dialog, ErrorNotice, Loaded, Select, TextField, useUnsaved } from "@/ui";
+import {
+  Button,
+  CancelButton,
+  Dialog,
+  ErrorNotice,
+  Loaded,
+  Select,
+  TextField,
+  useUnsaved,
+} from "@/ui";
 import { NAME, NAME_RULE, without } from "../../files";
 import type { Files } from "../../files";
 import { templateExamples } from "../../templateExamples";
@@ -16,6 +25,7 @@ import { hasSync } from "../../sync/requests";
 import styles from "../processes.module.css";
 import { BusinessKeyField, chosenKey } from "./BusinessKeyField";
 import { ConnectionsStep } from "./ConnectionsStep";
+import { withLocalZone } from "./localZone";
 import { STARTERS } from "./ownData";
 import { businessKeys, templateFiles, withBusinessKey } from "./templateFiles";
 
@@ -104,6 +114,7 @@ function NewProcessForm({ environments, ...props }: Props & { environments: stri
   }, []);
   const create = useAction(async (entered: Files) => {
     let files = asksForKey ? withBusinessKey(entered, process, chosenKey(key, offered)) : entered;
+    files = withLocalZone(files, process);
     const maySample = can({ permission: "payload.read", environment, process });
     if (!maySample) files = without(files, `tests/${process}.yaml`);
     const sample_data =
@@ -187,7 +198,7 @@ function NewProcessForm({ environments, ...props }: Props & { environments: stri
       </div>
       <ErrorNotice error={proceed.error ?? create.error} />
       <div className="row end">
-        <Button onClick={props.onClose}>Cancel</Button>
+        <CancelButton />
         <Button
           type="submit"
           variant="primary"

@@ -312,7 +312,7 @@ function saving(own: OwnData, connection: string, columnOf = columnsFor(own)) {
       connection,
       table: own.target,
       match,
-      create: true,
+      ...(!own.existing && { create: true }),
     },
     track: { [match[0]!]: quoteName(own.key) },
     row: (number: number) =>
@@ -638,7 +638,8 @@ export const STARTERS: Record<string, Starter | undefined> = {
       const { existing } = own;
       const save = {
         ...{ id: "save-row", type: "sql.upsert", connection: connection("sql"), table: own.target },
-        ...{ match: [existing?.columnOf.get(own.key) ?? own.key], create: true },
+        match: [existing?.columnOf.get(own.key) ?? own.key],
+        ...(!existing && { create: true }),
         // Applications omit empty fields, so the first records may not show every column.
         ...(own.isNewTable && { new_columns: "add" }),
       };

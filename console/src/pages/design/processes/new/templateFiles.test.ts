@@ -1,10 +1,11 @@
 import { readdirSync } from "node:fs";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import type { ImportedOperations } from "@/designer/forms/components";
 import { TEMPLATES } from "@/templates/catalog";
 import { listConnections } from "../../draft/connections";
 import { fieldsAt } from "../../files";
 import { listOperations, withOperation } from "./listOperations";
+import { withLocalZone } from "./localZone";
 import { businessKeys, keyOfField, templateFiles, withBusinessKey } from "./templateFiles";
 
 const subject = { environment: "test", process: "2024", owner: "ada" };
@@ -26,6 +27,17 @@ test.each(TEMPLATES)("$id takes the new process's name and environment", ({ id }
     expect(address).not.toEqual({});
     expect(settings.description).toBeTruthy();
   }
+});
+
+test("a template's schedule and its dates get the user's time zone", () => {
+  vi.stubEnv("TZ", "America/Los_Angeles");
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const files = withLocalZone(templateFiles("database-to-sftp", subject), "2024");
+  expect(fieldsAt(files["processes/2024.yaml"])).toMatchObject({
+    trigger: { cron: "0 6 * * *", zone: "America/Los_Angeles" },
+    options: { track: { day: '$local_date($now(), "America/Los_Angeles")' } },
+  });
+  expect(fieldsAt(files["tests/2024.yaml"], ["cases", 0]).at).toBe("2026-01-01T20:00:00.000Z");
 });
 
 test("a business key is a single value, and replacing it keeps the other options", () => {
