@@ -311,6 +311,7 @@ class MockHttpClient:
     refused_if = None
     sends_password = False
     skips_probes = True
+    unrecorded = None
     base_url = "https://rehearsal.invalid"
 
     def __init__(self, take: Callable[[], Any]) -> None:

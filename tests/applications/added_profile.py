@@ -20,6 +20,12 @@ def profile_of(name: str) -> connector_file.ConnectorFile:
     return connector_file.read(catalog.content(name))
 
 
+def real_peer_class(name: str) -> type[Peer] | None:
+    """Return the peer that runs the real application, which a mock of it may stand beside."""
+    peer = peer_class(f"{name}_real") or peer_class(name)
+    return peer if peer and peer.is_real else None
+
+
 def peer_class(name: str) -> type[Peer] | None:
     """Return the `PEER` of a profile, or None if it has no module in `peers`."""
     module = f"tests.applications.peers.{name.replace('-', '_')}"

@@ -74,6 +74,8 @@ class RecordChecks:
         (read,) = await self._run("get", {"id": _at(stored, self.sample.id)}, record_id="${id}")
         assert (self._id(read), self._mapped(read)) == (self._id(stored), self._mapped(stored))
         declared = [k for k, one in fields_of(self._settings).items() if not one.get("write_only")]
+        if selected := self._settings.get("params", {}).get("fields", {}).get("default"):
+            declared = [name for name in declared if name in selected]
         assert not [name for name in declared if "." not in name and name not in read]
 
     async def _find(self) -> None:
@@ -201,7 +203,7 @@ class RecordChecks:
         step = self._sync_step(table)
         if not is_two_way:
             step["records"]["records"].pop("direction", None)
-        return _ProfileSync(monkeypatch, self.profile, table, step), table
+        return ProfileSync(monkeypatch, self.profile, table, step), table
 
     def _sync_step(self, table: _Table) -> Record:
         sample, name = self.sample, self.profile.name
@@ -285,6 +287,8 @@ class RecordChecks:
     async def _new_record(self) -> Record:
         before = await self._stored()
         await self._seed(1)
+        if self.record in self.peer.fixed:
+            return next(iter(before.values()))
         (record,) = (one for key, one in (await self._stored()).items() if key not in before)
         return record
 
@@ -331,8 +335,10 @@ class _Table(Database):
             return connection.execute(statement, values).fetchall()
 
 
-class _ProfileSync(SyncJob):
-    def __init__(self, monkeypatch, profile: AddedProfile, table: _Table, step: Record) -> None:
+class ProfileSync(SyncJob):
+    """A sync step between the profile's connection and the connection `table`."""
+
+    def __init__(self, monkeypatch, profile: AddedProfile, table: Database, step: Record) -> None:
         super().__init__(monkeypatch, table, table, "")
         self._profile, self._table, self._step = profile, table, step
 

@@ -60,6 +60,8 @@ class Peer(ABC):
     """The vendor's origins that this peer replaces, such as `https://api.example.com`."""
     samples: Mapping[str, Sample] = {}
     """One for each record type of the profile."""
+    fixed: Sequence[str] = ()
+    """The record types to which `seed` cannot add, such as the countries of a real server."""
 
     @abstractmethod
     def running(self, folder: Path) -> AbstractAsyncContextManager[None]:

@@ -1,9 +1,9 @@
-"""Every profile has a peer, and each profile without a real server passes the suite with a mock."""
+"""Every profile has a peer, and each profile that has a mock passes the suite with it."""
 
 import pytest
 
 from molecule.definition.imported import catalog
-from tests.applications.added_profile import peer_class, profile_of
+from tests.applications.added_profile import peer_class, profile_of, real_peer_class
 from tests.applications.checks import RecordChecks, check_sign_in
 from tests.applications.webhook_checks import check_webhook
 
@@ -31,7 +31,7 @@ def test_a_profile_has_a_peer(name):
     peer, file = peer_class(name), profile_of(name)
     assert peer, f"write tests/applications/peers/{name.replace('-', '_')}.py"
     assert peer().samples.keys() >= file.records.keys()
-    assert (file.application["maturity"] == "real") == peer.is_real
+    assert (file.application["maturity"] == "real") == bool(real_peer_class(name))
 
 
 @pytest.mark.parametrize("name", MOCKED)

@@ -8,7 +8,7 @@ from molecule.connectors.http.sync.endpoint import Endpoint
 from molecule.definition.imported import catalog
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
-from tests.applications.added_profile import peer_class, profile_of
+from tests.applications.added_profile import profile_of, real_peer_class
 from tests.applications.checks import RecordChecks, check_sign_in
 from tests.applications.peers.tryton import DEACTIVATABLE
 
@@ -20,7 +20,7 @@ def case(name, *values):
     return pytest.param(name, *values, marks=pytest.mark.xdist_group(name))
 
 
-REAL = [name for name in catalog.names() if getattr(peer_class(name), "is_real", False)]
+REAL = [name for name in catalog.names() if real_peer_class(name)]
 RECORDS = [case(name, record) for name in REAL for record in profile_of(name).records]
 
 
@@ -29,7 +29,8 @@ async def test_the_suite_passes(profile, record, monkeypatch, tmp_path):
     await check_sign_in(profile)
     checks = RecordChecks(profile, record)
     await checks.check_steps()
-    await checks.check_sync(monkeypatch, tmp_path)
+    if profile.file.records[record].get("sync") is not False:
+        await checks.check_sync(monkeypatch, tmp_path)
 
 
 @pytest.mark.parametrize(

@@ -12,6 +12,7 @@ from tests.applications.checks import RecordChecks
 from tests.applications.peers.slack import CHANNEL
 
 pytestmark = pytest.mark.slow
+WOOCOMMERCE_SEARCHES = ("products", "variations", "categories", "customers", "coupons")
 
 
 @pytest.fixture
@@ -41,7 +42,7 @@ def two_records(peer, record):
         *(("shopify", one) for one in ("products", "customers")),
         *(("stripe", one) for one in ("customers", "products")),
         *(("zendesk", one) for one in ("tickets", "users", "organizations", "groups")),
-        *(("woocommerce", one) for one in peer_class("woocommerce").samples),
+        *(("woocommerce", one) for one in (*WOOCOMMERCE_SEARCHES, "orders", "taxes")),
     ],
 )
 async def test_a_deleted_record_is_neither_listed_nor_found(add, name, record):
@@ -82,7 +83,7 @@ async def test_since_lists_only_the_changes(add, name, record, field, old):
     ("name", "record"),
     [
         ("zendesk", "users"),
-        *(("woocommerce", one) for one in peer_class("woocommerce").samples if one != "orders"),
+        *(("woocommerce", one) for one in WOOCOMMERCE_SEARCHES),
     ],
 )
 async def test_a_search_finds_one_record(add, name, record):

@@ -134,6 +134,11 @@ class DeclaredValues:
         self._codecs = [
             (name.split("."), *codec) for name, field in fields.items() if (codec := _codec(field))
         ]
+        self._codecs += [
+            ([*name.split("."), EACH_ITEM, member], _escaped, _unescaped)
+            for name, field in fields.items()
+            for member in field.get("html_members") or ()
+        ]
 
     def __bool__(self) -> bool:
         return bool(self._written or self._codecs)

@@ -36,6 +36,23 @@ class FieldTraits:
 
 _UNKNOWN: Final = FieldTraits()
 NO_TRAITS: Final[Mapping[str, FieldTraits]] = MappingProxyType({})
+_OF_TYPE: Final = {
+    "string": FieldTraits(is_text=True),
+    "boolean": FieldTraits(is_boolean=True),
+    "decimal": FieldTraits(is_decimal=True),
+    "timestamptz": FieldTraits(has_zone=True),
+}
+
+
+def declared_traits(
+    fields: Mapping[str, Mapping[str, Any]], lines: str = ""
+) -> dict[str, FieldTraits]:
+    """Return the traits of a profile's fields, which belong to the list `lines` if that is set."""
+    return {
+        f"{lines}[].{name}" if lines else name: _OF_TYPE[one["type"]]
+        for name, one in fields.items()
+        if one.get("type") in _OF_TYPE
+    }
 
 
 @dataclass(frozen=True, slots=True)

@@ -224,6 +224,12 @@ class SyncSide(ABC):
         side.send, side.names = send, names
         return side
 
+    @classmethod
+    def names_fields(cls, settings: Collection[str]) -> bool:
+        """Return whether a side that has these settings implements `field_names`."""
+        del settings
+        return cls.field_names is not SyncSide.field_names
+
     async def field_names(self) -> Collection[str] | None:
         """Return the top-level fields that records have, or None if that is unknown."""
         return None

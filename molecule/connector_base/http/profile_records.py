@@ -141,7 +141,7 @@ class RecordFields:
     """Types the declared fields, and converts between null and their spelling of "nothing"."""
 
     def __init__(self, declared: Declared) -> None:
-        self._fields = declared.fields
+        self._declared, self._fields = declared, declared.fields
         self._empty = [
             (name.split("."), one.get("empty", _UNDECLARED)) for name, one in self._fields.items()
         ]
@@ -160,6 +160,12 @@ class RecordFields:
             # A JSON type would replace the types of the field's typed members.
             if not any(other.startswith(f"{name}.") for other in typed)
         }
+
+    def with_described(self, fields: Mapping[str, Mapping[str, Any]]) -> RecordFields:
+        """Add the fields that the application describes. The profile's own declarations win."""
+        if fields.keys() <= self._fields.keys():
+            return self
+        return RecordFields(replace(self._declared, fields={**fields, **self._fields}))
 
     def check_writable(self, config: Config) -> None:
         """Raise `InvalidConfig` if `values` names a field that the application would ignore."""

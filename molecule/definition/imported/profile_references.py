@@ -22,7 +22,7 @@ from molecule.model.sync.links import WriteKind
 _WRITES: Final = (WriteKind.CREATE, WriteKind.UPDATE, WriteKind.DELETE)
 _ONLY_FOR_STEPS: Final = ("select", "expand", "order_by", "filters", "list_styles")
 _PARAMETER: Final = re.compile(r"\$\{\s*params\.(\w+)\s*\}")
-_ONLY_FOR_RECORDS: Final = ("changes", "find", "changed", "overlap", "settle", "empty")
+_ONLY_FOR_RECORDS: Final = ("changes", "find", "changed", "overlap", "settle", "empty", "untracked")
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,6 +35,16 @@ class ExpandedSide:
     lacks: frozenset[WriteKind]
     """The writes that the application does not offer."""
     quotes_decimals: bool
+
+    def lines(self, side: YamlNode) -> YamlNode:
+        """Return a side of children, with the `record` of the field that it names, if any."""
+        written = side.plain()
+        settings = written if isinstance(written, dict) else {"field": written}
+        record = self.fields.get(str(settings.pop("field", "")), {}).get("record")
+        if record is None:
+            return side
+        profile = self.reference.partition(".")[0]
+        return _node({**settings, "record": f"{profile}.{record}"}, side, side)
 
 
 @dataclass(frozen=True, slots=True)
@@ -67,7 +77,11 @@ class ProfileReferences:
             _check_fit(reference.text, record, connector, is_odata=is_odata)
             params = _params(record, own.pop("params", None))
             shared = {name: record[name] for name in ("empty", *_WRITES) if name in record}
+            if "describe" in record:  # The description has the spelling of each field.
+                shared.pop("empty", None)
             settings = profile_settings.of_record(record) | shared
+            if is_child:
+                settings = profile_sections.with_defaults(settings, record.get("as_children") or {})
             settings = profile_sections.with_defaults(settings, own)
             settings = profile_settings.with_literal_params(settings, params)
             settings = _with_spelled_filters(settings, own, params)

@@ -19,6 +19,7 @@ MATURITIES: Final = ("real", "independent", "mock", "local")
 RECORD_ONLY: Final = {
     **dict.fromkeys(("title", "summary"), str),
     **dict.fromkeys(("fields", "params", "effects", "idempotency_key", "read_as"), dict),
+    "as_children": dict,
     **dict.fromkeys(("sync", "read_back", "check_id"), bool),
     "empty": object,
     "decimals": str,
@@ -39,11 +40,12 @@ _QUESTION: Final = {**_CREDENTIAL, "example": object, "default": object, "patter
 _FIELD: Final = {
     **dict.fromkeys(("type", "title", "description", "utc_as", "record"), str),
     **dict.fromkeys(("read_only", "write_only", "required", "html"), bool),
-    **dict.fromkeys(("enum", "decimal_members"), list),
+    **dict.fromkeys(("enum", "decimal_members", "html_members"), list),
     "empty": object,
     "refers_to": str,
     "replaced": bool,
 }
+_MEMBERS: Final = {"decimal_members": ("array", "object"), "html_members": ("array",)}
 _PARAMETER: Final = {**_CREDENTIAL, "required": bool, "default": object, "example": object}
 _KEY: Final = dict.fromkeys(("header", "query", "format"), str)
 _EDM_TYPES: Final = {
@@ -81,6 +83,10 @@ def read(protocol: str, sections: Mapping[str, Any], overrides: Mapping[str, Any
     for name, record in resolved.items():
         _add_filters(record, name, sections, overrides)
         _check_record(record, f"records.{name}")
+        for field, one in fields_of(record).items():
+            if one.get("record", name) not in resolved:
+                hint = did_you_mean(one["record"], resolved)
+                raise InvalidConfig(f"records.{name}.fields.{field}.record: is unknown; {hint}")
         if _is_addressed_by_override(name, sections, overrides):
             record.pop("check_id", None)
         if protocol == "odata":
@@ -256,13 +262,13 @@ def _check_record(record: Mapping[str, Any], where: str) -> None:
                 f"{where}.fields.{name}.utc_as: must be iso or sql, in a field of the type "
                 "timestamptz"
             )
-        members = field.get("decimal_members") or ()
-        are_names = all(isinstance(one, str) and one for one in members)
-        if members and not (are_names and kind in ("array", "object")):
-            raise InvalidConfig(
-                f"{where}.fields.{name}.decimal_members: must be a list of names, in a field of "
-                "the type array or object"
-            )
+        for entry, kinds in _MEMBERS.items():
+            members = field.get(entry) or ()
+            if members and not (all(isinstance(x, str) and x for x in members) and kind in kinds):
+                raise InvalidConfig(
+                    f"{where}.fields.{name}.{entry}: must be a list of names, in a field of the "
+                    f"type {' or '.join(kinds)}"
+                )
     for name, parameter in record.get("params", {}).items():
         checked(parameter or {}, _PARAMETER, f"{where}.params.{name}: ")
         if not name.isidentifier():

@@ -92,6 +92,7 @@ class _RecordingClient:
 
     def __init__(self, client: Any, responses: list[tuple[int, Mapping[str, str], bytes]]) -> None:
         self._client, self._responses = client, responses
+        self.unrecorded = client
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._client, name)

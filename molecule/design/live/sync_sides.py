@@ -114,13 +114,13 @@ async def sample(task: TaskInput, connections: DraftConnections) -> dict[str, An
     connection = await connections.resolve(name)
     if (side_class := sync_side_of(connection.connector.build)) is None:
         raise InvalidInput(f"connection: the connector of {name} cannot be a side of a sync")
-    unbound = await asyncio.to_thread(_create_side, task, side_class, connection.connector.type)
+    unbound = await asyncio.to_thread(_create_sides, task, side_class, connection.connector.type)
     host = await reading_host(task, connections, MemoryLinkStore())
-    side = unbound.for_run(host.send_for(name), host.names)
+    side, naming = (one.for_run(host.send_for(name), host.names) for one in unbound)
     view: dict[str, Any] = {"findings": [], "error": None, "documents": [], "fields": []}
     view |= {"notes": [], "destinations": request_preview.destinations_of([connection])}
     try:
-        declared, page = await side.field_names(), await side.list_page(None, None)
+        declared, page = await naming.field_names(), await side.list_page(None, None)
     except Exception as error:  # noqa: BLE001 - a connector's library may raise anything
         return view | {"error": draft_runs.failure_view(connections.failure(error))}
     records = Sample(Budget(BYTES_MAX), _SAMPLES_MAX)
@@ -132,7 +132,8 @@ async def sample(task: TaskInput, connections: DraftConnections) -> dict[str, An
     return view | {"documents": records.values, "fields": connections.redact(list(fields))}
 
 
-def _create_side(task: TaskInput, side_class: type[SyncSide], connector: str) -> SyncSide:
+def _create_sides(task: TaskInput, side_class: type[SyncSide], connector: str) -> list[SyncSide]:
+    """Return a side that reads whole records, and one that names all fields that can be mapped."""
     findings = Findings("", limit=task.limits.findings_max)
     reader = ValueReader(findings, task.registry.expressions, task.limits)
     node = as_node(task.arguments["settings"])
@@ -146,6 +147,7 @@ def _create_side(task: TaskInput, side_class: type[SyncSide], connector: str) ->
     if config is None:
         raise InvalidInput("; ".join(f"{one.where}: {one.what}" for one in findings.errors))
     try:
-        return side_class(config, SideFields(None, frozenset(), (), frozenset()))
+        reads = (None, frozenset[str]())
+        return [side_class(config, SideFields(x, frozenset(), (), frozenset())) for x in reads]
     except InvalidConfig as error:
         raise InvalidInput(f"settings: {error.message}") from None

@@ -1,38 +1,166 @@
-"""Odoo's JSON-2 API: every call is a POST, `false` is nothing, and archived records are hidden."""
+"""Odoo's JSON-2 API as Odoo 19.0 was seen to answer. `odoo_real` runs the real one."""
 
 import operator
+from collections import defaultdict
 
 from tests.applications.mock_peer import MockPeer, Refusal, bearer_token, now
 from tests.applications.peer import Sample
 
 PAGE_MAX = 10  # Smaller than the vendor's, to keep the tests short.
 MODELS = {
-    "res.partner": "contacts",
-    "product.product": "products",
-    "product.template": "product_templates",
-    "sale.order": "sales_orders",
-    "account.move": "invoices",
-    "x_locker": "records",
+    "contacts": "res.partner",
+    "products": "product.product",
+    "product_templates": "product.template",
+    "sales_orders": "sale.order",
+    "sales_order_lines": "sale.order.line",
+    "deliveries": "stock.picking",
+    "stock": "stock.quant",
+    "invoices": "account.move",
+    "invoice_lines": "account.move.line",
+    "payments": "account.payment",
+    "taxes": "account.tax",
+    "journals": "account.journal",
+    "countries": "res.country",
+    "states": "res.country.state",
+    "currencies": "res.currency",
+    "records": "x_locker",
 }
-FIELDS = {
-    "contacts": "name ref email phone street street2 zip city country_id vat is_company parent_id "
-    "active",
-    "products": "name default_code barcode type list_price lst_price description_sale categ_id "
-    "product_tmpl_id active",
-    "product_templates": "name default_code barcode type list_price description_sale categ_id "
-    "product_variant_id active",
-    "sales_orders": "name partner_id client_order_ref origin state date_order commitment_date "
-    "order_line currency_id amount_untaxed amount_total",
-    "invoices": "name ref move_type state partner_id invoice_date invoice_date_due "
-    "payment_reference invoice_line_ids currency_id amount_total amount_residual",
-    "records": "display_name x_name x_floor",
+_RECORDS = {model: record for record, model in MODELS.items()}
+_PRODUCT = "name default_code barcode type:selection list_price:float description_sale:text "
+_PRODUCT += "categ_id active:boolean "
+_LINE = "sequence:integer product_id price_unit:float discount:float tax_ids:many2many "
+_LINE += "price_subtotal:monetary price_total:monetary "
+_DOCUMENT = "name partner_id state:selection currency_id "
+_TOTALS = "amount_untaxed:monetary amount_tax:monetary amount_total:monetary "
+_FIELDS = {
+    "contacts": "name ref email phone street street2 zip city state_id country_id vat website "
+    "is_company:boolean parent_id active:boolean category_id:many2many",
+    "products": f"{_PRODUCT} lst_price:float qty_available:float product_tmpl_id "
+    "is_storable:boolean",
+    "product_templates": f"{_PRODUCT} product_variant_id",
+    "sales_orders": f"{_DOCUMENT} {_TOTALS} client_order_ref origin date_order:datetime "
+    "commitment_date:datetime validity_date:date order_line:one2many",
+    "sales_order_lines": f"{_LINE} order_id name:text product_uom_qty:float qty_invoiced:float",
+    "deliveries": "name origin sale_id partner_id picking_type_id picking_type_code:selection "
+    "state:selection scheduled_date:datetime date_done:datetime move_ids:one2many",
+    "stock": "product_id location_id quantity:float reserved_quantity:float",
+    "invoices": f"{_DOCUMENT} {_TOTALS} ref move_type:selection invoice_date:date "
+    "invoice_date_due:date payment_reference invoice_line_ids:one2many invoice_origin "
+    "reversed_entry_id amount_residual:monetary payment_state:selection",
+    "invoice_lines": f"{_LINE} move_id name quantity:float display_type:selection "
+    "move_type:selection",
+    "payments": f"{_DOCUMENT} memo payment_type:selection journal_id date:date amount:monetary "
+    "invoice_ids:many2many",
+    "taxes": "name amount:float amount_type:selection type_tax_use:selection "
+    "price_include:boolean country_id active:boolean",
+    "journals": "name code type:selection active:boolean",
+    "countries": "name code",
+    "states": "name code country_id",
+    "currencies": "name symbol active:boolean",
+    "records": "x_name x_floor:integer",
 }
+TYPES = {
+    record: {
+        name: kind or ("many2one" if name.endswith("_id") else "char")
+        for name, _, kind in (x.partition(":") for x in f"id:integer {fields}".split())
+    }
+    | {"display_name": "char", "write_date": "datetime"}
+    for record, fields in _FIELDS.items()
+}
+_COMPUTED = ("lst_price", "qty_available")
+"""The fields that are not stored, so that their changes leave `write_date` alone."""
+_LINES = {
+    "order_line": ("sales_order_lines", "order_id"),
+    "invoice_line_ids": ("invoice_lines", "move_id"),
+}
+_DEFAULTS = {
+    "active": True,
+    "picking_type_code": "outgoing",
+    "display_type": "product",
+    "move_type": "out_invoice",
+    "type_tax_use": "sale",
+}
+_BLANKS = {"integer": 0, "float": 0.0, "monetary": 0.0, "many2many": [], "one2many": []}
 OPERATORS = {
     "=": operator.eq,
     "!=": operator.ne,
     ">=": operator.ge,
     "in": lambda value, values: value in values,
 }
+
+
+def samples(ids, count):
+    """Return the samples of the mock and of the real server. `ids` has the referenced records."""
+
+    def sample(key, prefix, change, *references, params=None, **fixed):
+        def values(n):
+            return {key: f"{prefix}{n}", **{name: ids[name] for name in references}, **fixed}
+
+        return Sample(values, key, change, count, params=params or {})
+
+    def code(n):
+        return f"{n // 26}{chr(65 + n % 26)}"
+
+    return {
+        "contacts": sample("ref", "C-", {"name": "Renamed"}, name="Müller & Söhne", country_id=5),
+        "products": sample("default_code", "T-", {"description_sale": "Green"}, name="Tea"),
+        "product_templates": sample(
+            "default_code", "P-", {"list_price": 3.75}, name="Tea", list_price=2.5
+        ),
+        "sales_orders": sample(
+            "client_order_ref", "PO-", {"origin": "Phone"}, "partner_id", origin="Shop"
+        ),
+        "sales_order_lines": sample(
+            "name", "Line ", {"price_unit": 12.25}, "order_id", "product_id", price_unit=10.5
+        ),
+        "deliveries": sample("origin", "S-", {"partner_id": 1}, "partner_id", "picking_type_id"),
+        "stock": Sample(
+            lambda n: (
+                {"product_id": ids["stocked"][n], "location_id": ids["location_id"]}
+                | {"quantity": 7.5}
+            ),
+            "product_id",
+            {"quantity": 2.5},
+            count,
+        ),
+        "invoices": sample(
+            *("ref", "R-", {"invoice_date": "2026-04-01"}),
+            move_type="out_invoice",
+            invoice_date="2026-03-01",
+        ),
+        "invoice_lines": sample("name", "Line ", {"price_unit": 12.25}, "move_id", price_unit=10.5),
+        "payments": sample("memo", "Order ", {"amount": 20.25}, "journal_id", amount=10.5),
+        "taxes": sample(
+            "name",
+            "VAT ",
+            {"amount": 7.5},
+            amount=19.5,
+            params={"domain": [["type_tax_use", "=", "sale"]]},
+        ),
+        "journals": Sample(
+            lambda n: {"code": f"J{n}", "name": f"Book {n}", "type": "general"},
+            "code",
+            {"name": "Renamed"},
+            count,
+        ),
+        "countries": Sample(
+            lambda n: {"code": code(n), "name": f"Land {n}"}, "code", {"name": "Renamed"}, count
+        ),
+        "states": sample(
+            *("code", "S", {"name": "Renamed"}),
+            name="North",
+            country_id=5,
+            params={"domain": [["country_id", "=", 5]]},
+        ),
+        "currencies": Sample(
+            lambda n: {"name": code(n), "symbol": "¤"}, "name", {"symbol": "#"}, count
+        ),
+        "records": sample(
+            *("x_name", "Locker ", {"x_floor": 2}),
+            x_floor=1,
+            params={"model": "x_locker", "fields": ["x_name", "x_floor"]},
+        ),
+    }
 
 
 def error(status, name, message):
@@ -43,56 +171,30 @@ class Odoo(MockPeer):
     origins = ("https://erp.example.com",)
     answers = {"address": "https://erp.example.com", "database": "shop"}
     credentials = {"key": "0123abcd"}
-    samples = {
-        "contacts": Sample(
-            lambda n: {"name": f"Contact {n}", "ref": f"C-{n}", "country_id": 5},
-            key="ref",
-            change={"name": "Renamed"},
-            count=25,
-        ),
-        "products": Sample(
-            lambda n: {"name": f"Tea {n}", "default_code": f"T-{n}", "barcode": f"40{n}"},
-            key="default_code",
-            change={"barcode": "5012"},
-            count=25,
-        ),
-        "product_templates": Sample(
-            lambda n: {"name": f"Tea {n}", "default_code": f"T-{n}", "list_price": 2.5},
-            key="default_code",
-            change={"list_price": 3.75},
-            count=25,
-        ),
-        "sales_orders": Sample(
-            lambda n: {"partner_id": 7, "client_order_ref": f"PO-{n}", "origin": "Shop"},
-            key="client_order_ref",
-            change={"origin": "Phone"},
-            count=25,
-        ),
-        "invoices": Sample(
-            lambda n: {"move_type": "out_invoice", "ref": f"R-{n}", "invoice_date": "2026-03-01"},
-            key="ref",
-            change={"invoice_date": "2026-04-01"},
-            count=25,
-        ),
-        "records": Sample(
-            lambda n: {"x_name": f"Locker {n}", "x_floor": 1},
-            key="x_name",
-            change={"x_floor": 2},
-            count=25,
-            params={"model": "x_locker", "fields": ["x_name", "x_floor"]},
-        ),
-    }
+    samples = samples(defaultdict(lambda: 7, stocked=range(100, 200)), count=25)
+
+    def insert(self, record, values):
+        blank = {
+            name: _DEFAULTS.get(name, _BLANKS.get(kind, False))
+            for name, kind in TYPES[record].items()
+            if name != "id"
+        }
+        return super().insert(record, blank | values)
 
     def touch(self, record, row):
         row["write_date"] = now("%Y-%m-%d %H:%M:%S")
-        for name in FIELDS[record].split():
-            if row.get(name) is None:
-                row[name] = name == "active"
 
     async def seed(self, record, values):
         await super().seed(record, values)
         if "active" in (last := self.tables[record][-1]):
             last["active"] = False
+
+    async def set_stock(self, product, quantity):
+        self.find("products", product)["qty_available"] = quantity
+
+    async def backdate(self, record):
+        for row in self.tables[record]:
+            row["write_date"] = "2020-01-01 00:00:00"
 
     async def handle(self, request):
         if request.headers.get("X-Odoo-Database") != "shop" or request.method != "POST":
@@ -102,33 +204,59 @@ class Odoo(MockPeer):
         model, method = request.path.removeprefix("/json/2/").split("/")
         if (model, method) == ("res.users", "context_get"):
             return {"uid": 2}
-        record, arguments = MODELS[model], await request.json()
+        record, arguments = _RECORDS[model], await request.json()
         context, ids = arguments.pop("context", {}), arguments.pop("ids", [])
         # Odoo does not convert the IDs, so a string names no record.
         rows = [self.find(record, one) if isinstance(one, int) else None for one in ids]
         if None in rows:
             raise error(404, "odoo.exceptions.MissingError", "Record does not exist")
+        if method == "fields_get":
+            return {
+                name: {"type": kind, "store": name not in _COMPUTED}
+                | ({"relation": MODELS[_LINES[name][0]]} if name in _LINES else {})
+                for name, kind in TYPES[record].items()
+            }
         if method == "search_read":
             return self.search_read(record, context, **arguments)
         if method == "create":
-            checked = [self.checked(record, one) for one in arguments["vals_list"]]
-            return [self.insert(record, one)["id"] for one in checked]
+            return [self.write(record, None, one)["id"] for one in arguments["vals_list"]]
         for row in rows:
             if method == "unlink":
                 self.tables[record].remove(row)
             elif method == "action_confirm":
-                self.update(record, row, {"state": "sale"})
+                self.update(record, row, {"state": "sale", "date_order": row["write_date"]})
             else:
-                self.update(record, row, self.checked(record, arguments["vals"]))
+                self.write(record, row, arguments["vals"])
         return True
 
-    def checked(self, record, names):
-        if unknown := set(names) - {"id", "write_date", *FIELDS[record].split()}:
+    def write(self, record, row, values):
+        """Create or change a record. A reference that is no integer empties its field."""
+        self.check(record, values)
+        lines = {name: values[name] or () for name in values.keys() & _LINES}
+        if any(isinstance(one, dict) for some in lines.values() for one in some):
+            raise error(500, "builtins.TypeError", "unhashable type: 'dict'")
+        own = {
+            name: _BLANKS.get(kind, False)
+            if value is None or value is False or (kind == "many2one" and type(value) is not int)
+            else value
+            for name, value in values.items()
+            if (kind := TYPES[record][name]) != "one2many" and value != []
+        }
+        row = self.insert(record, own) if row is None else self.update(record, row, own)
+        for name, commands in lines.items():
+            child, parent = _LINES[name]
+            for command, line_id, line in (one for one in commands if isinstance(one, list)):
+                stored = self.find(child, line_id) if command else None
+                self.write(child, stored, line | {parent: row["id"]})
+        return row
+
+    def check(self, record, names):
+        if unknown := set(names) - TYPES[record].keys():
             raise error(500, "builtins.ValueError", f"Invalid field {unknown.pop()!r}")
-        return names
 
     def search_read(self, record, context, *, domain, fields, **options):
-        self.checked(record, [*fields, *(name for name, _, _ in domain)])
+        domain = [one for one in domain if one[0] != "location_id.usage"]
+        self.check(record, [*fields, *(name for name, _, _ in domain)])
         rows = [
             row
             for row in self.tables[record]
@@ -140,7 +268,10 @@ class Odoo(MockPeer):
         has_names = options.get("load", "_classic_read") == "_classic_read"
 
         def value(row, name):
-            is_pair = has_names and name.endswith("_id") and row[name]
+            if name in _LINES:
+                child, parent = _LINES[name]
+                return [one["id"] for one in self.tables[child] if one[parent] == row["id"]]
+            is_pair = has_names and TYPES[record][name] == "many2one" and row[name]
             return [row[name], "Its name"] if is_pair else row[name]
 
         page = rows[options.get("offset", 0) :][

@@ -1,5 +1,9 @@
-"""The REST API v3 of a WooCommerce store whose time zone is two hours behind UTC."""
+"""The REST API v3 of a WooCommerce store whose time zone is two hours behind UTC.
 
+It answers as WooCommerce 11.4 was seen to. `woocommerce_real` runs the real one.
+"""
+
+import html
 import re
 from datetime import datetime, timedelta
 from typing import Any
@@ -16,13 +20,35 @@ from tests.applications.mock_peer import (
 )
 from tests.applications.peer import Delivery, Record, Sample
 
+PATHS = {
+    **{one: f"/{one}" for one in ("products", "variations", "customers", "orders", "refunds")},
+    **{one: f"/{one}" for one in ("coupons", "taxes")},
+    "categories": "/products/categories",
+    "tax_classes": "/taxes/classes",
+    "payment_methods": "/payment_gateways",
+    "countries": "/data/countries",
+}
+PARENTS = {"variations": "products", "refunds": "orders"}
+"""The record types that are written only under the path of their parent."""
 _ROUTE = re.compile(
-    r"/wp-json/wc/v3/(?:products/(?=categories)|products/7/(?=variations))?"
-    r"(products|variations|categories|customers|orders|coupons)(?:/(\d+))?"
+    r"/wp-json/wc/v3(?:/(?:products|orders)/(\d+)(?=/))?(/[a-z_/]+?)(?:/([\dA-Z]+))?"
 )
+_UNPAGED = ("tax_classes", "payment_methods", "countries")
+_ESCAPED = {
+    "products": ("name",),
+    "categories": ("name",),
+    "customers": ("first_name", "last_name"),
+    "coupons": ("code",),
+}
 _BLANK: dict[str, Record] = {
-    "products": {"status": "publish", "sku": "", "description": "", "stock_quantity": None},
-    "variations": {"status": "publish", "sku": "", "sale_price": ""},
+    "products": {
+        "type": "simple",
+        "status": "publish",
+        "sku": "",
+        "description": "",
+        "stock_quantity": None,
+    },
+    "variations": {"status": "publish", "sku": "", "sale_price": "", "type": "variation"},
     "categories": {"parent": 0, "description": ""},
     "customers": {"role": "customer", "last_name": "", "billing": {"city": "", "phone": ""}},
     "orders": {"status": "pending", "customer_id": 0, "customer_note": "", "line_items": []},
@@ -40,29 +66,26 @@ def _error(status: int, code: str) -> Refusal:
     return Refusal(status, {"code": code, "message": code, "data": {"status": status}})
 
 
-class WooCommerce(MockPeer):
-    origins = ("https://shop.example.com",)
-    answers = {"address": "https://shop.example.com", "key": "ck_0123"}
-    credentials = {"secret": "cs_4567"}
-    samples = {
+def samples(ids: Record, count: int) -> dict[str, Sample]:
+    """Return the samples of the mock and of the real server. `ids` has the referenced records."""
+    return {
         "products": Sample(
             lambda n: {"name": f"Lamp {n}", "sku": f"L-{n}", "regular_price": "19.90"},
             key="sku",
             change={"regular_price": "24.50"},
-            count=205,
+            count=count,
         ),
         "variations": Sample(
-            lambda n: {"sku": f"V-{n}", "regular_price": "5.00"},
+            lambda n: {"sku": f"V-{n}", "regular_price": "5.00", "parent_id": ids["product"]},
             key="sku",
             change={"regular_price": "6.00"},
-            count=205,
-            params={"product": 7},
+            count=count,
         ),
         "categories": Sample(
             lambda n: {"name": f"Shelf {n}", "slug": f"shelf-{n}"},
             key="slug",
             change={"name": "Renamed"},
-            count=205,
+            count=count,
         ),
         "customers": Sample(
             lambda n: {
@@ -71,28 +94,61 @@ class WooCommerce(MockPeer):
                 "billing": {"city": "Oslo"},
             },
             key="email",
-            change={"first_name": "Kari"},
-            count=205,
+            change={"first_name": "Kari", "billing": {"city": "Bodø"}},
+            count=count,
         ),
         "orders": Sample(
             lambda n: {"transaction_id": f"T-{n}", "customer_note": "Ring twice"},
             key="transaction_id",
             change={"customer_note": "Leave at the door"},
-            count=205,
+            count=count,
+        ),
+        "refunds": Sample(
+            lambda n: (
+                {"reason": f"Broken {n}", "amount": "1.50", "parent_id": ids["order"]}
+                | {"api_refund": False}
+            ),
+            key="reason",
+            change={},
+            count=count,
+            create_only=["api_refund"],
         ),
         "coupons": Sample(
             lambda n: {"code": f"spring-{n}", "amount": "10.00"},
             key="code",
             change={"amount": "15.00"},
-            count=205,
+            count=count,
         ),
+        "taxes": Sample(
+            lambda n: {"name": f"VAT {n}", "rate": "19.0000", "country": "DE"},
+            key="name",
+            change={"country": "AT"},
+            count=count,
+        ),
+        "tax_classes": Sample(lambda n: {"name": f"Class {n}"}, "name", {}, 3, id="slug"),
+        "payment_methods": Sample(lambda n: {"title": f"Card {n}"}, "title", {}, 3),
+        "countries": Sample(lambda n: {"name": f"Land {n}"}, "name", {}, 3, id="code"),
     }
 
+
+class WooCommerce(MockPeer):
+    origins = ("https://shop.example.com",)
+    answers = {"address": "https://shop.example.com", "key": "ck_0123"}
+    credentials = {"secret": "cs_4567"}
+    samples = samples({"product": 7, "order": 8}, count=205)
+
+    def new_id(self, record: str, number: int) -> Any:
+        return f"X{number}" if record in _UNPAGED else number
+
     def insert(self, record: str, values: Record) -> Record:
-        return self.update(record, super().insert(record, _BLANK[record]), values)
+        return self.update(record, super().insert(record, _BLANK.get(record, {})), values)
 
     def touch(self, record: str, row: Record) -> None:
-        if record != "categories":
+        for name in row.keys() & _ESCAPED.get(record, ()):
+            row[name] = row[name] and html.escape(html.unescape(row[name]), quote=False)
+        if record == "refunds":
+            row.setdefault("date_created_gmt", now("%Y-%m-%dT%H:%M:%S"))
+        elif record not in ("categories", "taxes", *_UNPAGED):
             row["date_modified_gmt"] = now("%Y-%m-%dT%H:%M:%S")
 
     async def seed(self, record: str, values: list[Record]) -> None:
@@ -104,18 +160,29 @@ class WooCommerce(MockPeer):
             raise _error(401, "woocommerce_rest_cannot_view")
         if not (route := _ROUTE.fullmatch(request.path)):
             raise _error(404, "rest_no_route")
-        record, record_id = route.groups()
+        parent, path, record_id = route.groups()
+        record = next(name for name, one in PATHS.items() if one == path)
         if record_id is None and request.method == "GET":
-            return self._page(record, request)
+            return self.tables[record] if record in _UNPAGED else self._page(record, request)
+        if record in PARENTS and parent is None:
+            raise _error(404, "rest_no_route")
+        values = await request.json() if request.method in ("POST", "PUT") else {}
+        if None in (*values.get("billing", {}).values(), *values.get("shipping", {}).values()):
+            raise _error(400, "rest_invalid_param")
         if record_id is None:
-            values = await request.json()
             if record in _REQUIRED and not values.get(_REQUIRED[record]):
                 raise _error(400, "rest_missing_callback_param")
+            if record == "refunds" and values.pop("api_refund", True):
+                message = "The payment gateway for this order does not exist."
+                code = "woocommerce_rest_cannot_create_order_refund"
+                raise Refusal(500, {"code": code, "message": message, "data": 500})
+            values |= {"parent_id": int(parent)} if parent else {}
             return web.json_response(self.insert(record, values), status=201)
-        if (row := self.find(record, record_id)) is None:
+        row = self.find(record, record_id)
+        if row is None or (parent and row["parent_id"] != int(parent)):
             raise _error(404, "woocommerce_rest_invalid_id")
         if request.method == "PUT":
-            self.update(record, row, await request.json())
+            self.update(record, row, values)
         elif request.method == "DELETE" and request.query.get("force") == "true":
             self.tables[record].remove(row)
         elif request.method == "DELETE" and record in ("products", "orders", "coupons"):
@@ -129,14 +196,21 @@ class WooCommerce(MockPeer):
         if (size := int(query.get("per_page", 10))) > 100:
             raise _error(400, "rest_invalid_param")
         rows = [row for row in self.tables[record] if row.get("status") != "trash"]
+        if record == "products" and "sku" in query:
+            rows += self.tables["variations"]
+        if record == "variations" and query.get("parent"):
+            rows = [row for row in rows if str(row["parent_id"]) == query["parent"]]
+        if "include" in query:
+            rows = [row for row in rows if str(row["id"]) in query["include"].split(",")]
         if record == "customers" and (role := query.get("role", "customer")) != "all":
             rows = [row for row in rows if row["role"] == role]
         for name in {"sku", "email", "code", "slug"} & set(query):
             rows = [row for row in rows if row.get(name) == query[name]]
-        if "modified_after" in query and record in ("products", "orders", "coupons"):
-            shift = timedelta(hours=0 if query.get("dates_are_gmt") == "true" else 2)
-            after = (datetime.fromisoformat(query["modified_after"]) + shift).isoformat()
-            rows = [row for row in rows if row["date_modified_gmt"] > after]
+        for name, field in (("modified_after", "date_modified_gmt"), ("after", "date_created_gmt")):
+            if name in query and record not in ("categories", "customers", "taxes"):
+                shift = timedelta(hours=0 if query.get("dates_are_gmt") == "true" else 2)
+                after = (datetime.fromisoformat(query[name]) + shift).isoformat()
+                rows = [row for row in rows if row[field] > after]
         if query.get("order") != "asc":
             rows.reverse()
         start = (int(query.get("page", 1)) - 1) * size

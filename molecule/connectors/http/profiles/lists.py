@@ -2,13 +2,14 @@
 
 import datetime as dt
 import hashlib
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Final, cast
 from urllib.parse import unquote
 
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
+from molecule.component.conversions.declared_values import DeclaredValues
 from molecule.component.data_flow import Extent
 from molecule.component.imported_api import ApiOperation, Declared
 from molecule.connector_base.http import empty_filters, incremental
@@ -31,6 +32,8 @@ from molecule.connectors.http.paginate import HttpPaginate
 from molecule.connectors.http.profiles import sql_columns
 from molecule.connectors.http.profiles.filters import StepQuery, with_list_styles
 from molecule.connectors.http.profiles.requests import operation_request, step_config
+from molecule.connectors.http.profiles.step_call import StepCall
+from molecule.connectors.http.sync.description import Description, Fields
 from molecule.connectors.http.sync.records import value_at, with_values
 from molecule.connectors.http.sync.settings import request_config
 from molecule.expression.expression import Expression, data_error, format_value
@@ -83,6 +86,7 @@ class ProfileList(HttpPaginate, standard=True):
         self._statement = None if action else side.optional_text("columns_from")
         if self._statement and self._statement not in operation.inputs:
             raise InvalidConfig("columns_from: must name the input that holds the SQL query")
+        self._side, self._description = side, Description.of(side)
         self._is_search = action == "find"
         self._in_verify = config.in_verify
         search = operation.inputs.get("match")
@@ -107,6 +111,10 @@ class ProfileList(HttpPaginate, standard=True):
         match = self._fields.searched(inputs.get("match"))
         if "match" in inputs:
             inputs |= _searched(match, self._search_fields)
+            name = self._side.optional_text("fields_in") if self._is_search else None
+            if name and isinstance(listed := inputs["params"].get(name), list) and listed:
+                # The searched fields are compared with those of the records that are found.
+                inputs["params"][name] = [*dict.fromkeys([*listed, *inputs["match"]])]
         elif self._is_search:
             empty_filters.check_searched("value", inputs["value"])
             if self._value_fields:
@@ -132,6 +140,7 @@ class ProfileList(HttpPaginate, standard=True):
         if self.cursor is not None:
             # Each filter has its own cursor.
             page["load"]["request_digest"] = _with_digest(page["load"]["request_digest"], query)
+        if self.cursor is not None or self._description:
             page |= {"inputs": inputs, "query": [list(pair) for pair in query]}
         return Request(f"{page['method']} {page['path']}", page)
 
@@ -140,8 +149,12 @@ class ProfileList(HttpPaginate, standard=True):
         if self._missing_if is not None and "pages" not in request.body:
             client = cast("HttpSender", _MissingCheck(client, self._missing_if))
         try:
+            request = await self._with_typed_match(client, request, call)
             reply = await super().perform(client, request, call)
-            reply = self._fields.read_all(reply, request, request.body.get("selected"))
+            selected = request.body.get("selected")
+            names = (*(selected or ()), *(reply.values[0] if reply.values else ()))
+            described = await self._described(client, request, call, names)
+            reply = self._fields.with_described(described).read_all(reply, request, selected)
         except _NothingFoundError:
             reply = Reply((), f"{request.target}: nothing found")
         if "columns" in request.body:
@@ -151,6 +164,28 @@ class ProfileList(HttpPaginate, standard=True):
             # A server may ignore a filter, and `verify` would take any record as the written one.
             reply = replace(reply, values=tuple(x for x in reply.values if self._has(x, searched)))
         return counted(reply) if self._in_verify else reply
+
+    async def _described(
+        self, client: HttpSender, request: Request, call: CallContext, names: Collection[str]
+    ) -> Fields:
+        if self._description is None:
+            return {}
+        side = StepCall(self._side, Names(now_ms=request.body["now_ms"]), client, call).as_side
+        return await self._description.with_inputs(request.body["inputs"]).only(side, names)
+
+    async def _with_typed_match(
+        self, client: HttpSender, request: Request, call: CallContext
+    ) -> Request:
+        """Search for values in the types that the application describes."""
+        page = request.body
+        if "pages" in page or not (match := page.get("inputs", {}).get("match")):
+            return request
+        typed = DeclaredValues(await self._described(client, request, call, match)).written(match)
+        if typed is match:
+            return request
+        page = {**page, "inputs": page["inputs"] | _searched(typed, None)}
+        find = with_list_styles(request_config(self._side, "find"), self._side)
+        return Request(request.target, self._rendered(find, page, page["inputs"]))
 
     def _has(self, record: Any, searched: Mapping[str, str]) -> bool:
         return all(
@@ -191,12 +226,18 @@ class ProfileList(HttpPaginate, standard=True):
     ) -> dict[str, Any]:
         # The second before includes ties, even if the application reads `since` as "after".
         inputs = page["inputs"] | _since_inputs(bound - dt.timedelta(seconds=1))
+        return self._rendered(changes, page, inputs)
+
+    def _rendered(
+        self, request: Config, page: Mapping[str, Any], inputs: Mapping[str, Any]
+    ) -> dict[str, Any]:
+        """Return a first page that is rendered from another request, or from other inputs."""
         document, names = Document(DocumentId("0"), inputs), Names(now_ms=page["now_ms"])
-        head = RequestHead(changes)
+        head = RequestHead(request)
         path = _with_replaced(head.path(document, names), [(k, v) for k, v in page["query"]])
         result = {**page, "path": path, "headers": head.headers(document, names)}
         if "value" in page:
-            body = changes.optional_template("body")
+            body = request.optional_template("body")
             result["value"] = (
                 rendered_body(body, document, names, result["headers"]) if body else {}
             )

@@ -2,9 +2,9 @@
 
 import asyncio
 import contextlib
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Mapping
 from dataclasses import replace
-from typing import Any, Final, cast
+from typing import Any, Final
 
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, NormalizesRequests, Reply, Request, StepContext
@@ -14,10 +14,8 @@ from molecule.component.mappings.empty_fields import for_update
 from molecule.component.sync.readers import leaves
 from molecule.component.sync.sides import (
     PartlyWritten,
-    SideFields,
     Stale,
     SyncRecord,
-    SyncSide,
     SyncWrite,
     WriteResult,
     Written,
@@ -33,7 +31,9 @@ from molecule.connector_base.http.profile_records import (
 )
 from molecule.connector_base.http.stored_values import UNCHECKED, StoredValues, is_checked
 from molecule.connectors.http.profiles.requests import step_config, with_key
+from molecule.connectors.http.profiles.step_call import StepCall
 from molecule.connectors.http.request import HttpRequest
+from molecule.connectors.http.sync.description import Description
 from molecule.connectors.http.sync.endpoint import GONE, Endpoint, Message, encoded
 from molecule.connectors.http.sync.locked_records import unverified_lock, write_endpoint
 from molecule.connectors.http.sync.records import is_id, value_at, with_values
@@ -49,30 +49,6 @@ from molecule.model.sync.links import WriteKind
 
 _READ_BACK_SHARE: Final = 0.8
 """The share of a call's time after which it gives up reading back, so that the write succeeds."""
-
-
-class _Call:
-    """Takes the place of a sync's run for one call of a step, and sends each request once."""
-
-    fields = SideFields(frozenset(), frozenset(), (), frozenset())
-
-    def __init__(self, config: Config, names: Names, client: Any = None, call: Any = None) -> None:
-        self.config, self.names, self._client, self._call = config, names, client, call
-        self._has_written = False
-
-    @property
-    def as_side(self) -> SyncSide:
-        return cast("SyncSide", self)
-
-    async def send[T](
-        self, perform: Callable[[Any, CallContext], Awaitable[T]], *, is_write: bool = False
-    ) -> T:
-        call = self._call
-        if self._has_written:  # An application may repeat its response to a key that it has seen.
-            suffix = "second" if is_write else "after"
-            call = replace(call, effect_key=EffectKey(f"{call.effect_key}.{suffix}"))
-        self._has_written |= is_write
-        return await perform(self._client, call)
 
 
 class _KeyedClient:
@@ -122,7 +98,7 @@ class _RecordStep(HttpRequest, NormalizesRequests):
         self, get: Endpoint, client: Http, request: Request, call: CallContext
     ) -> SyncRecord | None:
         inputs = request.body["inputs"]
-        side = _Call(self._side, Names(now_ms=request.body["now_ms"]), client, call).as_side
+        side = StepCall(self._side, Names(now_ms=request.body["now_ms"]), client, call).as_side
         records, _ = await get.with_inputs(_scope(inputs)).read(side, [inputs["record_id"]])
         return records.get(str(inputs["record_id"]))
 
@@ -134,6 +110,7 @@ class RecordGet(_RecordStep, standard=True):
         self._get = Endpoint(declared.settings, "get")
         super().__init__(operation, declared, config, self._get)
         self._is_optional = "optional" not in operation.inputs and config.boolean("optional")
+        self._description = Description.of(declared.settings)
         self.default_output = "replace"
 
     def prepare(self, document: Document, context: StepContext) -> Request:
@@ -149,7 +126,12 @@ class RecordGet(_RecordStep, standard=True):
         detail = f"{request.target}: {'found' if record else 'not found'}"
         selected = selected_fields(request.body["inputs"]["params"].items())
         reply = Reply((record.values,) if record else (), detail)
-        reply = self._fields.read_all(reply, selected=selected)
+        fields = self._fields
+        if record and self._description:
+            side = StepCall(self._side, Names(now_ms=request.body["now_ms"]), client, call).as_side
+            description = self._description.with_inputs(_scope(request.body["inputs"]))
+            fields = fields.with_described(await description.only(side, record.values))
+        reply = fields.read_all(reply, selected=selected)
         if self._in_verify:
             return counted(reply)
         if not (record or self._is_optional):
@@ -243,7 +225,10 @@ class RecordWrite(_RecordStep, standard=True):
             inputs["values"] = self._fields.written(values)
             if self._parent_field and "parent" in inputs:
                 inputs["values"][self._parent_field] = inputs["parent"]
-        endpoint, side = self._write.with_inputs(_scope(inputs)), _Call(self._side, names).as_side
+        endpoint, side = (
+            self._write.with_inputs(_scope(inputs)),
+            StepCall(self._side, names).as_side,
+        )
         if not self._reads_first:
             message = endpoint.message_for(side, [self._sync_write(inputs, None)])
             return self._request(message, inputs, names)
@@ -281,7 +266,7 @@ class RecordWrite(_RecordStep, standard=True):
         elif self._stored.needs_former(inputs.get("values") or {}):
             record = await self._current_if_shown(client, request, call)
         sender = _KeyedClient(client, self._key) if self._key else client
-        side = _Call(self._side, Names(now_ms=request.body["now_ms"]), sender, call).as_side
+        side = StepCall(self._side, Names(now_ms=request.body["now_ms"]), sender, call).as_side
         endpoint = self._write.with_inputs(_scope(inputs))
         write = self._sync_write(inputs, current)
         (result,) = await endpoint.write(side, [write])

@@ -9,6 +9,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
+from molecule.component.sync.field_rules import FieldTraits, declared_traits
 from molecule.component.sync.sides import (
     LineWrite,
     PartlyWritten,
@@ -79,6 +80,14 @@ class Children:
     def __init__(self, fields: SideFields) -> None:
         self._fields = fields
         self._lists = [_line_side(one, fields) for one in fields.children]
+
+    async def traits(self, side: SyncSide) -> dict[str, FieldTraits]:
+        """Return what the application's description says about the fields of the lines."""
+        traits: dict[str, FieldTraits] = {}
+        for one in self._lists:
+            if one.description:
+                traits |= declared_traits(await one.description.fields(side, ()), one.name)
+        return traits
 
     async def listed(
         self, side: SyncSide, records: Sequence[SyncRecord], get: _Get, *, is_sample: bool = False

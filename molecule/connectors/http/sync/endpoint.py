@@ -30,7 +30,7 @@ from molecule.formats.http.body_encoding import BodyEncoder, rendered_body
 from molecule.model.document import Document
 from molecule.model.effect import Blame, ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
-from molecule.model.naming.ids import DocumentId
+from molecule.model.naming.ids import DocumentId, EffectKey
 from molecule.model.runtime.failures.failure_causes import FailureCause
 from molecule.model.sync.links import RecordId
 
@@ -172,6 +172,8 @@ class Endpoint:
         request = Request(f"{self.method} {message['path']}", classified)
 
         async def perform(client: HttpSender, call: CallContext) -> Response:
+            if self.name == "describe":  # An application may repeat its response to a known key.
+                call = replace(call, effect_key=EffectKey(f"{call.effect_key}.describe"))
             status, headers, content = await client.send(message, call)
             response = Response(client, request.target, status, headers)
             if content is None:

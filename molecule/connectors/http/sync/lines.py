@@ -18,6 +18,7 @@ from molecule.component.sync.sides import (
     WriteResult,
 )
 from molecule.component.sync.stored_children import LINE_ORDER
+from molecule.connectors.http.sync.description import Description, with_selected
 from molecule.connectors.http.sync.endpoint import Endpoint, Response, is_outage
 from molecule.connectors.http.sync.listing import ListEndpoint, Listing
 from molecule.connectors.http.sync.locked_records import write_endpoint
@@ -27,7 +28,7 @@ from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.sync.links import RecordId, WriteKind
 
-_OF_RECORDS: Final = ("changes", "find", "changed", "overlap", "settle")
+_OF_RECORDS: Final = ("changes", "find", "changed", "overlap", "settle", "untracked")
 CHILD_SETTINGS: Final = {
     **{name: one for name, one in SETTINGS.items() if name not in _OF_RECORDS},
     "list": replace(SETTINGS["list"], doc="Path or request that lists the lines of `${parent}`."),
@@ -51,8 +52,10 @@ class LineSide(SyncSide):
     """The lines of one parent, as a side of their own. `of` selects the parent."""
 
     def __init__(self, child: StoredChildren, parent_kinds: frozenset[WriteKind]) -> None:
-        super().__init__(child.config, child.fields)
-        config, self.name = child.config, child.name
+        read = {*(child.fields.read or ()), child.config.optional_text("parent") or ""} - {""}
+        config, self.name = with_selected(child.config, read), child.name
+        super().__init__(config, child.fields)
+        self.description = Description.of(config)
         self._list = ListEndpoint(config, "list")
         self._get = Endpoint(config, "get") if config.has("item") or config.has("get") else None
         kinds = child.fields.kinds | (parent_kinds & {WriteKind.DELETE})
@@ -95,6 +98,7 @@ class LineSide(SyncSide):
         inputs = {"parent": parent}
         self._parent, self._list = parent, self._list.with_inputs(inputs)
         self._get = self._get and self._get.with_inputs(inputs)
+        self.description = self.description and self.description.with_inputs(inputs)
         self._writes = {kind: one.with_inputs(inputs) for kind, one in self._writes.items()}
 
     async def list_page(self, cursor: Any, position: Any) -> SyncPage:
@@ -106,7 +110,10 @@ class LineSide(SyncSide):
             lines += (one for one in page if self._is_own(one, response))
             if listing.is_done:
                 break
-        return SyncPage(lines)
+        return SyncPage(await self._typed(lines))
+
+    async def _typed(self, lines: list[SyncRecord]) -> list[SyncRecord]:
+        return await self.description.read(self, lines) if self.description else lines
 
     def _is_own(self, line: SyncRecord, response: Response) -> bool:
         """Check a line's parent, because a server that ignores the filter lists all lines."""
@@ -124,7 +131,8 @@ class LineSide(SyncSide):
         if (endpoint := self._get) is None:
             listed = {one.id: one for one in (await self.list_page(None, None)).records}
             return list(map(listed.get, ids))
-        return [(await endpoint.read(self, [one]))[0].get(str(one)) for one in ids]
+        lines = [(await endpoint.read(self, [one]))[0].get(str(one)) for one in ids]
+        return [one and (await self._typed([one]))[0] for one in lines]
 
     async def write(self, writes: Sequence[SyncWrite]) -> Sequence[WriteResult]:
         """Send writes of one kind in order, and stop after an outage."""

@@ -75,6 +75,16 @@ _SEND: Final = Field.choice(
     ("changes", "record"),
     required=False,
 )
+_DESCRIBE: Final = {
+    **_REQUEST,
+    "type": Field.template("The application's name for the record type.", required=False),
+    "result": _expression("Expression on the response for the map of names to fields."),
+    "types": Field.any("The declaration of a field for each `type` that the application names."),
+    "untracked_if": _expression("Condition on a field whose changes `changes` does not list."),
+    "lines": _expression("Expression on a field for the record type of its lines, if it has any."),
+    "new_line": Field.template("The form in which a write adds a line.", required=False),
+    "changed_line": Field.template("The form in which a write changes a line.", required=False),
+}
 
 SETTINGS: Final = {
     "list": Field.group("Path or request that lists all records.", _LIST, required=True),
@@ -107,6 +117,17 @@ SETTINGS: Final = {
     "delete": Field.group(
         "Path or request that deletes a record. Defaults to DELETE `item`.", _OVERWRITE
     ),
+    "describe": Field.group(
+        "Request for the names and types of the fields of `${type}`.", _DESCRIBE
+    ).added_in("0.9.0"),
+    "fields_in": Field.text(
+        "Entry of `params` that lists the fields to read. A sync adds those that it maps.",
+        required=False,
+    ).added_in("0.9.0"),
+    "untracked": Field.texts(
+        "Fields whose changes `changes` does not list. A sync that reads one lists all records.",
+        required=False,
+    ).added_in("0.9.0"),
     "changed": Field.text(
         "Field with a record's change time, for a server that sends no `Date`.", required=False
     ),
@@ -126,7 +147,10 @@ _PRESENTATION: Final = re.compile(
     r"[$_]?(?:limit|top|size|per_?page|page_?size|max_?results|sort\w*|order(?:_?by)?)=.*",
     re.IGNORECASE,
 )
-_PROJECTIONS: Final = re.compile(r"[$_]?(?:fields|select|include|expand|embed)\b[^&]*")
+# With a record's ID, `include` selects that record.
+_PROJECTIONS: Final = re.compile(
+    r"[$_]?(?:fields|select|include(?!=\$\{ids?\})|expand|embed)\b[^&]*"
+)
 
 
 def request_config(side: Config, name: str) -> Config:

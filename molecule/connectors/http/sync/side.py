@@ -6,7 +6,7 @@ from http import HTTPStatus
 from typing import Any, Final
 
 from molecule.component.config import Config
-from molecule.component.sync.field_rules import FieldTraits
+from molecule.component.sync.field_rules import FieldTraits, declared_traits
 from molecule.component.sync.sides import (
     PartlyWritten,
     SideFields,
@@ -21,6 +21,7 @@ from molecule.component.sync.stored_children import own_fields
 from molecule.connector_base.http.responses.body_errors import evaluate
 from molecule.connectors.http.sync.children import Children
 from molecule.connectors.http.sync.cursors import ChangeCursor
+from molecule.connectors.http.sync.description import Description, Fields, with_selected
 from molecule.connectors.http.sync.endpoint import Endpoint, Response, is_outage
 from molecule.connectors.http.sync.lines import CHILD_SETTINGS
 from molecule.connectors.http.sync.listing import ListEndpoint, Listing
@@ -44,7 +45,10 @@ class RestSide(SyncSide):
     has_whole_records = True
 
     def __init__(self, config: Config, fields: SideFields) -> None:
-        super().__init__(config, own_fields(fields))
+        own = own_fields(fields)
+        config = with_selected(config, own.read)
+        super().__init__(config, own)
+        self._description = Description.of(config)
         self._children = Children(fields)
         self._lists = {
             name: ListEndpoint(config, name)
@@ -86,9 +90,42 @@ class RestSide(SyncSide):
         self._listed_ids: tuple[RecordId, ...] = ()
         self._absent_fields: frozenset[str] = frozenset()
 
+    @classmethod
+    def names_fields(cls, settings: Collection[str]) -> bool:
+        """Return whether the application describes its fields, and is asked for each by name."""
+        return "describe" in settings and "fields_in" in settings
+
+    async def field_names(self) -> Collection[str] | None:
+        """Learn the fields' types. Return their names if each read asks for those that it needs."""
+        described = await self._described()
+        traits = declared_traits(described) | await self._children.traits(self)
+        self.field_traits = {**traits, **self.field_traits}
+        sides = [(self.config, self.fields), *((x.config, x.fields) for x in self.fields.children)]
+        if not all(config.has("fields_in") and one.read is not None for config, one in sides):
+            return None
+        return {*described, *(one.name for one in self.fields.children)} if described else None
+
+    async def _described(self) -> Fields:
+        if self._description is None:
+            return {}
+        return await self._description.fields(self, self.fields.read or ())
+
+    async def _typed(self, records: list[SyncRecord]) -> list[SyncRecord]:
+        return await self._description.read(self, records) if self._description else records
+
+    async def _lists_changes(self) -> bool:
+        """Return whether `changes` shows an edit of any field that the sync reads."""
+        if "changes" not in self._lists:
+            return False
+        untracked = {name for name, one in (await self._described()).items() if one["untracked"]}
+        untracked.update(self.config.anything("untracked") or ())
+        read = self.fields.read
+        return not untracked if read is None else untracked.isdisjoint(read)
+
     async def list_page(self, cursor: Any, position: Any) -> SyncPage:
         """Return a page of `changes` if there is a cursor, and otherwise of `list`."""
-        cursor = cursor if "changes" in self._lists else None
+        lists_changes = await self._lists_changes()
+        cursor = cursor if lists_changes else None
         listing, following = position or (
             Listing(self, self._lists["changes" if cursor else "list"], cursor or {}),
             ChangeCursor(self.config, cursor),
@@ -99,6 +136,7 @@ class RestSide(SyncSide):
             if cursor and not position and error.facts.get("status") == HTTPStatus.GONE:
                 return await self.list_page(None, None)  # The token has expired.
             raise
+        records = await self._typed(records)
         following.observe(response, records)
         removed = []
         if listing.endpoint.name == "changes":
@@ -114,7 +152,7 @@ class RestSide(SyncSide):
             return SyncPage(records, (listing, following), None, removed, total=listing.total)
         return SyncPage(
             records,
-            cursor=following.value,
+            cursor=following.value if lists_changes else None,
             removed=removed,
             warning="" if self.can_find else listing.warning,
             total=listing.total,
@@ -126,11 +164,12 @@ class RestSide(SyncSide):
     async def find(self, matches: Sequence[Values]) -> Sequence[SyncRecord]:
         """Read every page of each search, because a server may ignore the filter."""
         records: dict[RecordId, SyncRecord] = {}
-        for match in matches:
+        for given in matches:
+            match = await self._description.written(self, given) if self._description else given
             inputs = {"match": with_values({}, match), "value": next(iter(match.values()))}
             listing = Listing(self, self._lists["find"], inputs)
             while not listing.is_done:
-                page, _ = await listing.read()
+                page = await self._typed((await listing.read())[0])
                 records |= {one.id: one for one in await self._with_match_fields(page)}
         return await self._children.listed(self, list(records.values()), self._get_own)
 
@@ -200,7 +239,7 @@ class RestSide(SyncSide):
     async def _read(self, ids: Sequence[RecordId]) -> tuple[dict[str, SyncRecord], Response]:
         records, response = await self._get.read(self, ids)
         self._is_get_proven |= bool(records)
-        return records, response
+        return dict(zip(records, await self._typed([*records.values()]), strict=True)), response
 
     async def _prove_get(self, missing: Response) -> None:
         """Raise unless a listed record can be read, because a wrong path also answers 404."""

@@ -16,6 +16,7 @@ from molecule.component.sync.sides import (
 )
 from molecule.connector_base.http.responses import body_errors
 from molecule.connector_base.http.responses.error_responses import summarize
+from molecule.connectors.http.sync.description import Description, typed
 from molecule.connectors.http.sync.endpoint import Endpoint, Message, Response, is_outage
 from molecule.connectors.http.sync.records import (
     as_list,
@@ -41,6 +42,7 @@ class WriteEndpoint(Endpoint):
     def __init__(self, side: Config, name: str, get: Endpoint | None) -> None:
         super().__init__(side, name)
         config, self._get, self._version = self.config, get, side.optional_text("version")
+        self._description = None if name == "delete" else Description.of(side)
         self._item_error = body_errors.body_expression(config, "item_error")
         default = "record" if self.method == "PUT" else "changes"
         self.replaces = name == "update" and (config.optional_text("send") or default) == "record"
@@ -58,7 +60,32 @@ class WriteEndpoint(Endpoint):
             )
 
     async def write(self, side: SyncSide, writes: Sequence[SyncWrite]) -> list[WriteResult]:
-        """Send one record or one batch. A refused batch is halved to find the records at fault."""
+        """Send one record or one batch, in the types that the application describes."""
+        if self._description is None:
+            return await self._write(side, writes)
+        description = self._description.with_inputs(self.inputs)
+        try:
+            fields = await description.fields(side, ())
+        except StepError as error:
+            return [error] * len(writes)
+        converted = [await self._converted(side, description, one) for one in writes]
+        valid = [one for one in converted if isinstance(one, SyncWrite)]
+        sent = iter(await self._write(side, valid) if valid else ())
+        results = (one if isinstance(one, StepError) else next(sent) for one in converted)
+        return [typed(fields, [x])[0] if isinstance(x, SyncRecord) else x for x in results]
+
+    async def _converted(
+        self, side: SyncSide, description: Description, write: SyncWrite
+    ) -> SyncWrite | StepError:
+        try:
+            if (current := write.current) and self.needs_record:
+                current = current._replace(values=await description.written(side, current.values))
+            return SyncWrite(write.kind, await description.written(side, write.values), current)
+        except StepError as error:
+            return error
+
+    async def _write(self, side: SyncSide, writes: Sequence[SyncWrite]) -> list[WriteResult]:
+        """Send one request. A refused batch is halved to find the records at fault."""
         refusal: WriteResult = Stale()
         try:
             response = await self.send(side, self.message_for(side, writes))
@@ -81,7 +108,7 @@ class WriteEndpoint(Endpoint):
                     return [error] * len(writes)
         if not (half := len(writes) // 2):
             return [refusal]
-        return await self.write(side, writes[:half]) + await self.write(side, writes[half:])
+        return await self._write(side, writes[:half]) + await self._write(side, writes[half:])
 
     async def is_conflict(self, side: SyncSide, write: SyncWrite) -> bool:
         """Return whether a 412 may mean an edit, for a step that writes outside of a sync."""

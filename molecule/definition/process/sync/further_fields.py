@@ -34,7 +34,7 @@ def read(
         exempt |= names
     mapped = {one.written_as[side] for one in record.fields}
     # An application that lists its fields refuses an unknown one, and may not let it be read.
-    has_names = cls.field_names is not SyncSide.field_names
+    has_names = cls.names_fields(item.node.items[SIDE_NAMES[side]].items)
 
     def checked(names: set[str]) -> dict[str, bool]:
         kept = (k for k in sorted(names) if exempt.isdisjoint((k, k.partition(".")[0])))

@@ -8,19 +8,13 @@ from molecule.component.conversions.declared_values import DeclaredValues, has_o
 from molecule.component.sync.converting_side import ConvertingSide
 from molecule.component.sync.declaration import FieldDeclaration, RecordDeclaration
 from molecule.component.sync.empty_values import Spelling
-from molecule.component.sync.field_rules import FieldTraits
+from molecule.component.sync.field_rules import declared_traits
 from molecule.component.sync.sides import SyncSide
 from molecule.definition.imported.profile_references import ExpandedSide, ProfileReferences
 from molecule.definition.syntax.safe_yaml import YamlNode
 from molecule.definition.syntax.value_reader import ValueReader
 from molecule.model.sync.links import SIDE_NAMES, WriteKind
 
-_TRAITS: Final = {
-    "string": FieldTraits(is_text=True),
-    "boolean": FieldTraits(is_boolean=True),
-    "decimal": FieldTraits(is_decimal=True),
-    "timestamptz": FieldTraits(has_zone=True),
-}
 _ALTERNATIVES: Final = {
     WriteKind.CREATE: "add `create: false` to this side",
     WriteKind.UPDATE: "make this side the `owner` of its fields, or declare an `update` request",
@@ -51,6 +45,8 @@ class ProfileSides:
             items = dict(holder.items)
             for side, name in enumerate(SIDE_NAMES):
                 own = items.get(name)
+                if own and child and (parent := result.sides.get(("", side))):
+                    own = parent.lines(own)
                 # Another connector's side may have a setting with this name.
                 if own and "record" in own.items and _may_refer(references, own, connectors[side]):
                     at = f"{here}.{name}"
@@ -124,10 +120,10 @@ class ProfileSides:
     def with_types(self, application: SyncSide, side: int) -> SyncSide:
         """Return a side that knows the declared types of its fields, and converts their values."""
         traits = {
-            f"{child}[].{name}" if child else name: _TRAITS[one["type"]]
+            name: one
             for (child, at), expanded in self.sides.items()
-            for name, one in expanded.fields.items()
-            if at == side and one.get("type") in _TRAITS
+            if at == side
+            for name, one in declared_traits(expanded.fields, child).items()
         }
         if traits:
             application.field_traits = {**traits, **application.field_traits}

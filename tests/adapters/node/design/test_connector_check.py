@@ -23,7 +23,7 @@ from molecule.node.operation_handlers import find_handlers
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.security.credential_store import Credentials
-from tests.applications.added_profile import AddedProfile, peer_class
+from tests.applications.added_profile import AddedProfile, peer_class, real_peer_class
 from tests.applications.mock_peer import MockPeer, Refusal
 from tests.applications.test_real_applications import REAL, case
 
@@ -315,7 +315,7 @@ async def assert_holds(check, profile):
 @pytest.mark.soak
 @pytest.mark.parametrize("name", list(map(case, REAL)))
 async def test_a_shipped_profile_holds_on_its_real_server(check, name, tmp_path):
-    peer = peer_class(name)()
+    peer = real_peer_class(name)()
     async with peer.running(tmp_path):
         # Redmine leaves words of one character out of a search.
         await assert_holds(check, await seeded(name, peer, range(11, 14)))
