@@ -442,8 +442,16 @@ EXPLANATIONS: Final[Mapping[str, tuple[str, str]]] = {
         "the record has changed since the version that the write expects",
         "read the record again, and write with its current version",
     ),
+    "unknown_code": (
+        "the application has no record with the code that a reference names",
+        "add that record in the application, and use `molecule repair`",
+    ),
+    "ambiguous_code": (
+        "the application has several records with this code or business key",
+        "merge them or add a field to the code, and use `molecule repair`",
+    ),
     "not_stored": (
-        "the application accepted an update, but ignored or changed one of its values",
+        "the application accepted a write, but ignored or changed one of its values",
         "correct the value or the user's permissions, or set `check_values: false`",
     ),
     "partly_applied": (
