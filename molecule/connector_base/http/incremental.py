@@ -89,6 +89,12 @@ class ApiCursor(CursorSettings):
         self._may_page_by_position = config.text("by") != "cursor"
         self._settings = [self.column, self.since, self.parameter]
         self._is_repeat = False
+        self._has_lookback, self._overlap_s = config.has("lookback"), Decimal(0)
+
+    def look_back_by_default(self, overlap_ms: int) -> None:
+        """Without a `lookback`, also read the changes that the API may show up to so much later."""
+        if not self._has_lookback:
+            self._overlap_s = Decimal(overlap_ms) / 1_000
 
     def for_repeat(self, rows: Iterable[Any]) -> Self:
         """Return a copy that starts at the oldest of these rows, and has no saved cursor."""
@@ -109,7 +115,8 @@ class ApiCursor(CursorSettings):
             load.earlier = state.get("delivered", {})
             if value is not None:
                 load.saved, load.highest_of_last_load = value, state["highest"]
-                load.bound = self.minus_lookback(value)
+                own = state.get("resumes_at") if self._overlap_s else None
+                load.bound = own or self.minus_lookback(value)
         elif value is not None:
             load.note = f"the saved cursor {value} was discarded, because its settings have changed"
 
@@ -167,7 +174,19 @@ class ApiCursor(CursorSettings):
         value = self._max(self._safe_value(load), load.saved, self.since)
         if value is None or load.items <= _SHORT_LOAD_MAX or (self.parameter and load.older_items):
             return None
-        return self._rank(self.requested(self.minus_lookback(value)))
+        return self._rank(self.requested(self._next_bound(load, value)))
+
+    def _next_bound(self, load: Progress, value: str) -> str:
+        """Return the value from which the next load reads, if this one saves `value`."""
+        if not self._overlap_s or ":" not in value:  # A number or a date has no lag.
+            return self.minus_lookback(value)
+        behind_s = self._overlap_s
+        if dt.datetime.fromisoformat(value).tzinfo is not None:
+            # The changes that were older than the overlap when this load started were visible.
+            behind_s -= max(int(load.started_s) - self._rank(value), 0)
+        bound = minus(value, behind_s) if behind_s > 0 else value
+        # This load cannot recognize the records below its own bound.
+        return self._max(bound, load.bound) or bound
 
     def _rank_or_none(self, value: str) -> Decimal | None:
         return None if value == NULL else self._rank(value)
@@ -216,8 +235,8 @@ class ApiCursor(CursorSettings):
             )
         safe = self._safe_value(load)
         value = self._max(safe, load.saved, self.since)
-        if value is not None:
-            self.minus_lookback(value)  # Fails now instead of in the next load.
+        # A wrong `lookback` fails now instead of in the next load.
+        next_bound = None if value is None else self._next_bound(load, value)
         overlap = Overlap(_OVERLAP_MAX, {}, load.delivered)
         overlap.trim(self._rank_or_none, self._overlap_floor(load))
         state = {
@@ -225,6 +244,7 @@ class ApiCursor(CursorSettings):
             "value": value,
             "highest": load.highest,
             "delivered": overlap.current,
+            **({"resumes_at": next_bound} if self._overlap_s else {}),
         }
         await SavedCursor(load.step, load.request_digest, call).submit(state)
         notes = [

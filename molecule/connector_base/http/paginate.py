@@ -52,7 +52,7 @@ from molecule.connector_base.http.messages import (
     with_query,
     without_entries,
 )
-from molecule.connector_base.http.responses import body_errors, web_pages
+from molecule.connector_base.http.responses import body_errors, common_errors, web_pages
 from molecule.connector_base.http.responses.error_responses import (
     BODY_ERROR,
     client_status_error,
@@ -84,7 +84,7 @@ _REL: Final = re.compile(r";\s*rel\s*=\s*(?:\"([^\"]*)\"|([^\s;,\"]+))", re.IGNO
 _FIELD_PATH: Final = re.compile(r"\w+(?:\.\w+)+")
 _NAME: Final = r"(?:[^\W\d]\w*|`[^`]+`)"
 _FIELD: Final = re.compile(rf"(?!(?:true|false|null)$){_NAME}(?:\.{_NAME})*")
-_PAST_THE_END: Final = (400, 404, 416)
+PAST_THE_END: Final = (400, 404, 416)
 _NO_LIST: Final = (ErrorClass.PERMANENT, ErrorClass.LIMIT)
 _NO_POSITION: Final = ("0", "-1")
 """The cursors that some APIs return on the last page, and that lead to the first one."""
@@ -264,7 +264,7 @@ class BasePaginate(CoreCapabilities, NormalizesRequests):
                 "step": context.step,
                 "request_digest": hashlib.sha256(identity).hexdigest(),
             }
-        return _request_for(self._paging.with_first_position(page))
+        return request_for(self._paging.with_first_position(page))
 
     def normalize_request(self, request: Request) -> Request:
         """Leave out the time, which only the expressions that read the response use."""
@@ -283,12 +283,12 @@ class BasePaginate(CoreCapabilities, NormalizesRequests):
                 text = cursor.requested(load.bound)
                 is_number = self._paging.is_in_body and NUMBER.fullmatch(text)
                 value = lossless_json.loads_stored(text.encode()) if is_number else text
-                request = _request_for(self._paging.with_parameter(page, value, cursor.parameter))
+                request = request_for(self._paging.with_parameter(page, value, cursor.parameter))
         reply = await self._read_page(client, request, call, load)
         if reply.next_request is None:
             return replace(reply, detail=f"{reply.detail}; {await cursor.finish(load, call)}")
         following = {**reply.next_request.body, "load": asdict(load)}
-        return replace(reply, next_request=_request_for(following))
+        return replace(reply, next_request=request_for(following))
 
     async def _read_page(
         self,
@@ -297,11 +297,21 @@ class BasePaginate(CoreCapabilities, NormalizesRequests):
         call: CallContext,
         load: incremental.Progress | None = None,
     ) -> Reply:
+        counts = {name: request.body.get(name, 0) for name in ("pages", "items")}
+        progress = self._progress(request.body.get("progress", {}) | counts)
+        return await self._read_next(client, request, call, load, progress)
+
+    async def _read_next(
+        self,
+        client: HttpSender,
+        request: Request,
+        call: CallContext,
+        load: incremental.Progress | None,
+        progress: Progress,
+    ) -> Reply:
         page = request.body
         names = Names(now_ms=page["now_ms"])
         request = self._encoded(request)
-        counts = {name: page.get(name, 0) for name in ("pages", "items")}
-        progress = self._progress(page.get("progress", {}) | counts)
         if "probes" in page:
             await self._probe(client, page, progress, call)
             reply = await self._reply([], {}, progress, call=call, load=load)
@@ -317,6 +327,7 @@ class BasePaginate(CoreCapabilities, NormalizesRequests):
         except StepError as error:
             self._require_end(error, progress)
             progress.finish(self._paging.rules).check()
+            self._aligned(client, [], Page(size=0, has_next=False), progress)
             reply = await self._reply([], {}, progress, call=call, load=load)
             return self._ended(client, reply, page, progress)
         _, response_headers, received = response
@@ -325,18 +336,11 @@ class BasePaginate(CoreCapabilities, NormalizesRequests):
             raise _limit_error(
                 f"the pages total more than {_BYTES_MAX} bytes", "response_bytes_max"
             )
-        body = await parse_body_async(received, response_headers, format_by_content(received))
-        await self._errors.check(client, request, response, body)
-        web_pages.refuse(received)
-        items = await self._paging.extract_items(body, names)
-        if not items and self._errors.detects and holds_only_error(body):
-            refusal = Refusal(BODY_ERROR, summarize(body))
-            raise body_errors.refusal_error(client, request, response, refusal)
-        if items is None:
-            raise self._paging.no_list_error(client.redact_token(summarize(body).encode()).decode())
+        body, items = await self._parsed(client, request, response)
         facts, following = await self._paging.inspect(
             client, page, response_headers, body=body, names=names, items=items, progress=progress
         )
+        items = self._aligned(client, items, facts, progress)
         rules, keys = self._paging.rules, fingerprints(items)
         start = page.get("start") if "pages" in page else _start_of(items, following, rules)
         if start and page.get("may_restart") and _restarts(start, items, following):
@@ -351,11 +355,13 @@ class BasePaginate(CoreCapabilities, NormalizesRequests):
             elif progress.pages == 1 and probes.may_count_from_one(items, start or {}):
                 return await self._again({**page, "checks_offsets": True}, call, load)
         page = {**page, "start": start}
+        is_second_repeated = progress.pages == 1 and probes.may_count_from_one(items, start or {})
         is_checked = rules.deletes or rules.has_declared_total or facts.total is not None
         facts = replace(
             facts,
+            size=len(items),
             keys=keys,
-            repeats=min(page.get("repeats", 0), len(items)) if progress.pages == 1 else 0,
+            repeats=page.get("repeats", 0) if is_second_repeated else 0,
             items=items if is_checked else None,
             notes=facts.notes if self._errors.detects else {},
             is_positional="previous" in page and is_positional(page["path"]),
@@ -383,8 +389,32 @@ class BasePaginate(CoreCapabilities, NormalizesRequests):
             following = {**page, "path": page["previous"]}
         else:
             following = {**following, "previous": page["path"]}
-        following |= {**_state_of(progress), "bytes": size, "start": start}
-        return replace(reply, next_request=_request_for(following))
+        following |= {**state_of(progress), "bytes": size, "start": start}
+        return replace(reply, next_request=request_for(following))
+
+    async def _parsed(
+        self, client: HttpSender, request: Request, response: body_errors.RawResponse
+    ) -> tuple[Any, list[Any]]:
+        """Return the body and the items of a page. Raises `StepError` if it reports an error."""
+        _, headers, received = response
+        body = await parse_body_async(received, headers, format_by_content(received))
+        await self._errors.check(client, request, response, body)
+        web_pages.refuse(received)
+        items = await self._paging.extract_items(body, Names(now_ms=request.body["now_ms"]))
+        if not items and self._errors.detects and holds_only_error(body):
+            refusal = Refusal(BODY_ERROR, summarize(body))
+            raise body_errors.refusal_error(client, request, response, refusal)
+        if items is None:
+            raise self._paging.no_list_error(client.redact_token(summarize(body).encode()).decode())
+        if items and (failure := self._paging.failure(client, body)):
+            raise incomplete_list(failure)
+        return body, items
+
+    def _aligned(
+        self, _client: HttpSender, items: list[Any], _facts: Page, _progress: Progress
+    ) -> list[Any]:
+        """Return a page's items without those that were requested twice on purpose."""
+        return items
 
     async def _again(
         self, page: _Page, call: CallContext, load: incremental.Progress | None
@@ -394,7 +424,7 @@ class BasePaginate(CoreCapabilities, NormalizesRequests):
         reply = await self._reply(
             [], {}, self._progress(page["progress"] | counts), call=call, load=load
         )
-        return replace(reply, next_request=_request_for(page))
+        return replace(reply, next_request=request_for(page))
 
     def _encoded(self, request: Request) -> Request:
         page = request.body
@@ -408,7 +438,7 @@ class BasePaginate(CoreCapabilities, NormalizesRequests):
         status = error.facts.get("status")
         if not (self._paging.rules.is_counted and progress.pages):
             raise error
-        is_usual = status in _PAST_THE_END
+        is_usual = status in PAST_THE_END
         # A server that limits how deep a list can be read answers 400.
         is_after_short = is_usual and status != HTTPStatus.BAD_REQUEST and progress.has_short_end
         is_declared = status is not None and status == self._end_status
@@ -428,7 +458,7 @@ class BasePaginate(CoreCapabilities, NormalizesRequests):
         # The responses of a test case, and those that a draft pins for one, are only the pages.
         if not planned or not page.get("start") or getattr(client, "skips_probes", False):
             return reply
-        after_end = paging.at(page, progress.pages, progress.offset) | _state_of(progress)
+        after_end = paging.at(page, progress.pages, progress.offset) | state_of(progress)
         return _before_probes(reply, after_end, list(map(list, planned)))
 
     async def _probe(
@@ -444,7 +474,7 @@ class BasePaginate(CoreCapabilities, NormalizesRequests):
         self, client: HttpSender, page: _Page, position: int, call: CallContext
     ) -> list[Any]:
         """Return the items at a position, or none if the API refuses it."""
-        request = self._encoded(_request_for(self._paging.at(page, position, position)))
+        request = self._encoded(request_for(self._paging.at(page, position, position)))
         try:
             _, headers, content = await self._fetch_page(client, request, call)
         except StepError as error:
@@ -512,6 +542,8 @@ class PageRules:
         self.items = body_errors.body_expression(config, "items", "page")
         source = self.items.source if self.items else ""
         self._items_path = source.split(".") if _FIELD_PATH.fullmatch(source) else []
+        self._items_words = set(re.findall(r"\w+", source))
+        self._detects_errors = bool(config.anything("detect_errors")) and not config.has("error_if")
         is_offset = self.by == "offset"
         self.parameter = config.optional_text("parameter") or ("offset" if is_offset else "page")
         self._after = config.text("parameter_after") if config.has("parameter_after") else ""
@@ -570,6 +602,19 @@ class PageRules:
         if items is NOTHING or items is None:
             return [] if _crosses_empty_list(self.items.source, body) else None
         return items if isinstance(items, list) else [items]
+
+    def failure(self, client: HttpSender, body: Any) -> str:
+        """Describe the error that a page reports beside its items, or return ""."""
+        if not (self._detects_errors and isinstance(body, dict)):
+            return ""
+        around = {name: value for name, value in body.items() if name not in self._items_words}
+        if not (signs := common_errors.beside_items(around)):
+            return ""
+        shown = client.redact_token(summarize(signs).encode()).decode()
+        return (
+            f"a page reports an error beside its items: {shown}; read the list again, or set "
+            '`error_if: "false"` if such a page is whole'
+        )
 
     def no_list_error(self, page: str) -> StepError:
         """Return the error for a page without a list, given its summary."""
@@ -722,14 +767,15 @@ def _restarts(start: Mapping[str, str], items: list[Any], following: _Page | Non
     return has_same_next or (bool(items) and probes.opening(items) == start["items"])
 
 
-def _state_of(progress: Progress) -> _Page:
+def state_of(progress: Progress) -> _Page:
+    """Return the entries with which a request carries the progress."""
     state = asdict(progress)
     return {"pages": state.pop("pages"), "items": state.pop("items"), "progress": state}
 
 
 def _before_probes(reply: Reply, page: _Page, pending: list[Any]) -> Reply:
     """Give each probe a call of its own, so that the rate limit and the retries apply to it."""
-    following = _request_for({**page, "probes": pending}) if pending else None
+    following = request_for({**page, "probes": pending}) if pending else None
     return replace(reply, next_request=following)
 
 
@@ -782,7 +828,8 @@ def _has_list(value: Any) -> bool:
     return isinstance(value, list)
 
 
-def _request_for(page: _Page) -> Request:
+def request_for(page: _Page) -> Request:
+    """Return the request that sends a page's method and path."""
     return Request(f"{page['method']} {page['path']}", page)
 
 

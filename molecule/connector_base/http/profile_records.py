@@ -167,12 +167,14 @@ class RecordFields:
             return self
         return RecordFields(replace(self._declared, fields={**fields, **self._fields}))
 
-    def check_writable(self, config: Config) -> None:
+    def check_writable(self, config: Config, *, is_update: bool = False) -> None:
         """Raise `InvalidConfig` if `values` names a field that the application would ignore."""
         template = config.optional_template("values") if "values" in config else None
         for name in template.shape if template and isinstance(template.shape, dict) else ():
             if self._fields.get(name, {}).get("read_only"):
                 raise InvalidConfig(f"values.{name}: the field is read-only; remove it")
+            if is_update and self._fields.get(name, {}).get("create_only"):
+                raise InvalidConfig(f"values.{name}: only a create can set this field; remove it")
 
     def sets_only_plain_fields(self, config: Config) -> bool:
         """Return whether an update cannot add a line or a comment, so that repeating it is safe."""

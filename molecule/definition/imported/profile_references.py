@@ -22,7 +22,16 @@ from molecule.model.sync.links import WriteKind
 _WRITES: Final = (WriteKind.CREATE, WriteKind.UPDATE, WriteKind.DELETE)
 _ONLY_FOR_STEPS: Final = ("select", "expand", "order_by", "filters", "list_styles")
 _PARAMETER: Final = re.compile(r"\$\{\s*params\.(\w+)\s*\}")
-_ONLY_FOR_RECORDS: Final = ("changes", "find", "changed", "overlap", "settle", "empty", "untracked")
+_ONLY_FOR_RECORDS: Final = (
+    "changes",
+    "find",
+    "changed",
+    "overlap",
+    "settle",
+    "empty",
+    "untracked",
+    "read_lag",
+)
 
 
 @dataclass(frozen=True, slots=True)

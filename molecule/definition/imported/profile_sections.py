@@ -39,7 +39,7 @@ _CREDENTIAL: Final = dict.fromkeys(("title", "description"), str)
 _QUESTION: Final = {**_CREDENTIAL, "example": object, "default": object, "pattern": str}
 _FIELD: Final = {
     **dict.fromkeys(("type", "title", "description", "utc_as", "record"), str),
-    **dict.fromkeys(("read_only", "write_only", "required", "html"), bool),
+    **dict.fromkeys(("read_only", "write_only", "create_only", "required", "html"), bool),
     **dict.fromkeys(("enum", "decimal_members", "html_members"), list),
     "empty": object,
     "refers_to": str,
@@ -47,7 +47,7 @@ _FIELD: Final = {
 }
 _MEMBERS: Final = {"decimal_members": ("array", "object"), "html_members": ("array",)}
 _PARAMETER: Final = {**_CREDENTIAL, "required": bool, "default": object, "example": object}
-_KEY: Final = dict.fromkeys(("header", "query", "format"), str)
+_KEY: Final = dict.fromkeys(("header", "query", "body", "format"), str)
 _EDM_TYPES: Final = {
     "decimal": "Decimal",
     "date": "Date",
@@ -199,9 +199,9 @@ def check_key(settings: Mapping[str, Any], where: str) -> None:
     if settings.get("idempotency_key") is None:
         return
     key = checked(settings["idempotency_key"], _KEY, f"{where}.idempotency_key: ")
-    if ("header" in key) == ("query" in key) or key.get("format", "uuid") != "uuid":
+    if len(key.keys() - {"format"}) != 1 or key.get("format", "uuid") != "uuid":
         raise InvalidConfig(
-            f"{where}.idempotency_key: must have either `header` or `query`, and may have "
+            f"{where}.idempotency_key: must have either `header`, `query` or `body`, and may have "
             "`format: uuid`"
         )
     if "format" in key and key.get("header", "").lower() == "idempotency-key":

@@ -87,7 +87,10 @@ operations:
 
 
 class Server:
-    """Gives each response in turn: a body, or `(status, body)` with optional headers."""
+    """Gives each response in turn: a body, or `(status, body)` with optional headers.
+
+    A function instead answers every further request.
+    """
 
     def __init__(self, responses):
         self.responses, self.requests = list(responses), []
@@ -95,7 +98,8 @@ class Server:
     async def handle(self, request):
         content = await request.read()
         self.requests.append((request.method, request.raw_path, json.loads(content or "null")))
-        response = self.responses.pop(0)
+        is_function = callable(self.responses[0])
+        response = self.responses[0](request) if is_function else self.responses.pop(0)
         status, body, *headers = response if isinstance(response, tuple) else (200, response)
         return web.json_response(body, status=status, headers=headers[0] if headers else None)
 

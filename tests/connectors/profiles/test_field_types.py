@@ -12,7 +12,7 @@ from tests.fakes.loads import Load
 FIELDS = ("due: date", "at: timestamptz", "total: decimal", "owner.since: date")
 TYPED = DESK.replace("urgent: boolean", "\n      ".join(FIELDS))
 TICKET = {"id": 1, "due": "2026-03-01", "at": "2026-03-01T10:00:00Z", "total": "1.50"}
-NEXT = {"Link": "</tickets?page=2>; rel=next"}
+NEXT = {"Link": "</tickets?after=t2>; rel=next"}
 
 
 @pytest.mark.parametrize(
@@ -36,7 +36,7 @@ async def test_a_record_has_its_declared_types(step, response):
 @pytest.mark.parametrize("page", [0, 1, 2])
 async def test_a_value_that_does_not_fit_is_kept_on_any_page(page, misfit):
     dates = [misfit if n == page else "2026-03-01" for n in range(3)]
-    links = [{"Link": f"</tickets?page={n}>; rel=next"} for n in (2, 3)] + [{}]
+    links = [{"Link": f"</tickets?after=t{n}>; rel=next"} for n in (2, 3)] + [{}]
     pages = [(200, {"tickets": [{"id": n, "due": dates[n]}]}, links[n]) for n in range(3)]
     outcome, _ = await run("type: app.tickets.list", *pages, profile=TYPED)
     assert [one["due"] for one in outcome.values] == dates
@@ -46,7 +46,7 @@ async def test_a_value_that_does_not_fit_is_kept_on_any_page(page, misfit):
 
 @pytest.mark.parametrize(("until", "declared"), [("2026-03-01", "date"), ("soon", None)])
 async def test_an_odata_list_has_its_declared_types(until, declared):
-    first = {"value": [{"id": 1, "Until": until}], "@odata.nextLink": "Items?$skiptoken=1"}
+    first = {"value": [{"id": 1, "Until": until}], "@odata.nextLink": "Items?$skiptoken=k1"}
     outcome, _ = await run("type: app.items.list", first, {"value": [{"id": 2}]}, profile=ERP)
     record = outcome.documents[0]
     assert (record.value["Until"], record.types.get("Until")) == (until, declared)
@@ -124,7 +124,7 @@ async def test_a_field_that_was_not_selected_is_not_null(step, responses):
 
 @pytest.mark.parametrize("selection", ["select: [id, Name]", "options: {$select: 'id,Name'}"])
 async def test_an_odata_field_that_was_not_selected_is_not_null(selection):
-    first = {"value": [{"id": 1}], "@odata.nextLink": "Items?$skiptoken=1"}
+    first = {"value": [{"id": 1}], "@odata.nextLink": "Items?$skiptoken=k1"}
     step = f"type: app.items.list, {selection}"
     outcome, _ = await run(step, first, {"value": [{"id": 2}]}, profile=ERP)
     assert outcome.values == [{"id": 1, "Name": None}, {"id": 2, "Name": None}]

@@ -41,7 +41,7 @@ async def run():
 
 
 async def test_the_next_execution_asks_for_the_changes_after_all_pages(run):
-    first = {"value": [item(1, 3)], "@odata.nextLink": "Items?$skiptoken=1"}
+    first = {"value": [item(1, 3)], "@odata.nextLink": "Items?$skiptoken=k1"}
     assert await run(first, {"value": [item(2, 5), item(3, 1)]}) == [1, 2, 3]
     assert run.filter is None
 
@@ -56,7 +56,7 @@ async def test_the_next_execution_asks_for_the_changes_after_all_pages(run):
 
 async def test_a_failed_page_keeps_the_cursor(run):
     await run({"value": [item(1, 3)]})
-    await run({"value": [item(2, 5)], "@odata.nextLink": "Items?$skiptoken=1"}, (400, {}))
+    await run({"value": [item(2, 5)], "@odata.nextLink": "Items?$skiptoken=k1"}, (400, {}))
     assert run.outcome.state == "FAILED"
     await run({"value": []})
     assert run.filter == "Modified ge 2020-03-01T02:59:59Z"

@@ -139,11 +139,11 @@ async def test_a_missing_record_is_not_blamed_on_the_method(settings, message):
 
 
 async def listed(*pages, total, settings=""):
-    responses = [
-        (200, [{"id": n, "page": at} for n in ids], {"X-Total-Count": str(total)})
-        for at, ids in enumerate(pages)
-    ]
-    return (await run("type: app.issues.list", *responses, profile=issues(settings)))[0]
+    def respond(request):
+        at = int(request.query["page"]) - ("first: 0" not in settings)
+        return 200, [{"id": n, "page": at} for n in pages[at]], {"X-Total-Count": str(total)}
+
+    return (await run("type: app.issues.list", respond, profile=issues(settings)))[0]
 
 
 @pytest.mark.parametrize("pages", [([3, 4], [5], []), ([1, 2], [3, 1], [4], [])])

@@ -31,12 +31,12 @@ async def test_a_list_has_all_pages_and_null_for_nothing():
     first = {"tickets": [{"id": 1, "subject": False, "urgent": False, "other": False}]}
     outcome, requests = await run(
         "type: app.tickets.list, query: {state: '${state}'}",
-        (200, first, {"Link": "</tickets?page=2>; rel=next"}),
+        (200, first, {"Link": "</tickets?after=t2>; rel=next"}),
         {"tickets": [{"id": 2}]},
         document={"state": "a&b"},
     )
     assert outcome.values == [EMPTY | {"id": 1, "urgent": False, "other": False}, EMPTY | {"id": 2}]
-    assert [path for _, path, _ in requests] == ["/tickets?state=a%26b", "/tickets?page=2"]
+    assert [path for _, path, _ in requests] == ["/tickets?state=a%26b", "/tickets?after=t2"]
 
 
 async def test_a_list_does_not_stop_at_100_pages():

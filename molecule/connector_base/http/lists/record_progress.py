@@ -42,6 +42,19 @@ class RecordProgress(Progress):
         dropped, self.dropped_at = set(self.dropped_at), []
         return [one for at, one in enumerate(items) if at not in dropped]
 
+    def add_unknown(self, items: Sequence[Any]) -> list[Any]:
+        """Count and return those of some further items that no recent page had."""
+        digests = recent_items.digests(items)
+        ids = recent_items.digests([id_of(one, self.id_field) for one in items])
+        keys = digests if self.keeps_versions else ids
+        known = set(recent_items.positions(self.recent_ids, keys))
+        new = [at for at in range(len(items)) if at not in known]
+        self.recent = recent_items.remember(self.recent, [digests[at] for at in new])
+        self.recent_ids = recent_items.remember(self.recent_ids, [keys[at] for at in new])
+        self.items += len(new)
+        self.rewound += len(new)  # They precede the offset.
+        return [items[at] for at in new]
+
     def finish(self, rules: Rules) -> Verdict:
         """Also report the repeats that may have hidden a record, unless a total rules that out."""
         verdict = Progress.finish(self, rules)
@@ -54,7 +67,7 @@ class RecordProgress(Progress):
         )
 
     def _remember(self, items: Sequence[Any], digests: list[str], repeats: int, known: int) -> None:
-        ids = [_id_of(one, self.id_field) for one in items[repeats:]]
+        ids = [id_of(one, self.id_field) for one in items[repeats:]]
         has_ids = None not in ids
         Progress._remember(self, items, digests, repeats, 0 if has_ids else known)  # noqa: SLF001
         if not has_ids:
@@ -82,7 +95,8 @@ class RecordProgress(Progress):
         self.repeats += len(self.dropped_at)
 
 
-def _id_of(item: Any, name: str) -> Any:
+def id_of(item: Any, name: str) -> Any:
+    """Return an item's possibly nested ID, or None."""
     for part in (name,) if isinstance(item, dict) and name in item else name.split("."):
         item = item.get(part) if isinstance(item, dict) else None
     return None if item == "" else item

@@ -20,6 +20,8 @@ _CODES: Final = frozenset({"status", "statuscode", "code"})
 _ERRORS: Final = frozenset(
     {"error", "errors", "errormessage", "errormessages", "haserrors", "errcode", "errorcode"}
 )
+_CODED_ERRORS: Final = frozenset({"errcode", "errorcode", "errormessage"})
+"""Many APIs fill these in a successful response too, as with `errorCode: "000"`."""
 _FAILED_ITEMS: Final = frozenset(
     {"failed", "failures", "rejected", "errorcount", "failedcount", "unprocesseditems"}
 )
@@ -88,6 +90,23 @@ def find(forms: Forms, message: Mapping[str, Any], body: Any) -> Refusal | None:
             if failed := [one for one, item in pairs if _refuses(one, item)]:
                 return _refusal(failed, is_certain=False)
     return None
+
+
+def beside_items(around: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the fields around a page's items that report an error, so that it may be cut off."""
+    if _fields(around).get("id"):
+        return {}  # The list belongs to a record, which may describe a failure of its own.
+    return {
+        name: value
+        for name, value in around.items()
+        if _is_flagged(own := {_plain(name): value})
+        or (_has_error(own, _ERRORS - _CODED_ERRORS) and not _has_success_code(value))
+        or (_plain(name) in _STATES and _text(value) in _FAILED_STATES)
+    }
+
+
+def _has_success_code(error: Any) -> bool:
+    return isinstance(error, dict) and str(_fields(error).get("code")) in ("0", "200")
 
 
 def _refusal(shown: Any, *, is_certain: bool) -> Refusal:

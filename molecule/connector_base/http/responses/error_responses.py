@@ -30,6 +30,8 @@ _TOO_MANY_REQUESTS: Final = 429
 _UNAVAILABLE: Final = 503
 _REQUEST_TIMEOUT: Final = 408
 """The request arrived too slowly, or, for some services, its processing was abandoned."""
+_REFUSALS: Final = frozenset(range(400, 500)) - {_REQUEST_TIMEOUT, HTTPStatus.CONFLICT}
+_RETRY_HEADERS: Final = ("stripe-should-retry", "x-should-retry")
 _NOT_ATTEMPTED: Final = frozenset({501, 505})
 """The 5xx statuses that mean the server did not attempt the request."""
 _AMBIGUOUS_REDIRECTS: Final = frozenset({301, 302, 303})
@@ -99,7 +101,9 @@ def status_error(
     is_throttled = status == _TOO_MANY_REQUESTS or (
         status == _FORBIDDEN and "retry-after" in headers
     )
-    if is_throttled or (status == _UNAVAILABLE and is_definite):
+    # The engine judges a 409 itself, because an earlier try of the request may still be running.
+    is_invited = status in _REFUSALS and "true" in map(headers.get, _RETRY_HEADERS)
+    if is_throttled or is_invited or (status == _UNAVAILABLE and is_definite):
         error_class = ErrorClass.TRANSIENT_DEFINITE
     elif (
         status == _REQUEST_TIMEOUT

@@ -14,7 +14,7 @@ from molecule.component.data_flow import Extent
 from molecule.component.imported_api import ApiOperation, Declared
 from molecule.connector_base.http import empty_filters, incremental
 from molecule.connector_base.http.lists.completeness import Progress
-from molecule.connector_base.http.lists.record_progress import RecordProgress
+from molecule.connector_base.http.lists.shift_progress import ShiftProgress
 from molecule.connector_base.http.messages import HttpSender, RequestHead, with_query
 from molecule.connector_base.http.paginate import PAGING_FIELDS
 from molecule.connector_base.http.profile_records import (
@@ -27,11 +27,12 @@ from molecule.connector_base.http.profile_records import (
 )
 from molecule.connector_base.http.responses import body_errors
 from molecule.connector_base.http.responses.response_bodies import parse_body
-from molecule.connector_base.support.cursor_values import TIME
+from molecule.connector_base.support.cursor_values import NUMBER, TIME
 from molecule.connectors.http.paginate import HttpPaginate
 from molecule.connectors.http.profiles import sql_columns
 from molecule.connectors.http.profiles.filters import StepQuery, with_list_styles
 from molecule.connectors.http.profiles.requests import operation_request, step_config
+from molecule.connectors.http.profiles.shifting_pages import ShiftingPages
 from molecule.connectors.http.profiles.step_call import StepCall
 from molecule.connectors.http.sync.description import Description, Fields
 from molecule.connectors.http.sync.records import value_at, with_values
@@ -46,9 +47,11 @@ from molecule.model.naming.ids import DocumentId
 from molecule.support import sql_tokens
 
 _ALIKE: Final = (*PAGING_FIELDS, "method", "error_if", "retry_if")
+_SECONDS_MAX: Final = 10**10
+"""A larger change time has a finer unit than Unix seconds."""
 
 
-class ProfileList(HttpPaginate, standard=True):
+class ProfileList(ShiftingPages, standard=True):
     """Fetches all pages of `list`, `changes` or `find`, or of a paged operation."""
 
     path_settings = None
@@ -72,6 +75,8 @@ class ProfileList(HttpPaginate, standard=True):
         options["pages_max"] = config.integer("pages_max")
         spelled = with_list_styles(request, side)
         super().__init__(step_config(HttpPaginate, spelled, in_verify=False, **options))
+        if self.cursor is not None:
+            self.cursor.look_back_by_default(side.duration_ms("overlap"))
         self._id_field = side.optional_text("id")
         self._fails_on_repeats = side.boolean("fail_on_repeats")
         if self._fails_on_repeats and not self._id_field:
@@ -204,6 +209,8 @@ class ProfileList(HttpPaginate, standard=True):
         page = request.body
         if self._changes is not None and load is not None and "pages" not in page:
             instant = _instant(load.bound, assumes_utc=self._is_cursor_utc)
+            if instant is None and self._is_cursor_utc:
+                instant = _unix_time(load.bound)
             if instant is not None:
                 page = self._changes_page(self._changes, page, instant)
                 request = Request(f"{page['method']} {page['path']}", page)
@@ -219,7 +226,7 @@ class ProfileList(HttpPaginate, standard=True):
             "keeps_versions": has_changes,
             "fails_on_repeats": self._fails_on_repeats,
         }
-        return RecordProgress.restore({**state, **own})
+        return ShiftProgress.restore({**state, **own})
 
     def _changes_page(
         self, changes: Config, page: Mapping[str, Any], bound: dt.datetime
@@ -305,6 +312,12 @@ def _instant(value: Any, *, assumes_utc: bool) -> dt.datetime | None:
     if instant.tzinfo is None:
         return instant.replace(tzinfo=dt.UTC) if assumes_utc else None
     return instant.astimezone(dt.UTC)
+
+
+def _unix_time(value: str | None) -> dt.datetime | None:
+    if not (value and NUMBER.fullmatch(value) and 1 <= float(value) < _SECONDS_MAX):
+        return None
+    return dt.datetime.fromtimestamp(float(value), dt.UTC)
 
 
 def _since_inputs(instant: dt.datetime) -> dict[str, Any]:

@@ -148,7 +148,7 @@ class RecordWrite(_RecordStep, standard=True):
         self._get = Endpoint(side, "get") if has_get else None
         self._write = write_endpoint(side, self._kind.value, self._get)
         super().__init__(operation, declared, config, self._write)
-        self._fields.check_writable(config)
+        self._fields.check_writable(config, is_update=self._kind is WriteKind.UPDATE)
         self._version = side.optional_text("version")
         self._has_version = "version" in self._inputs.templates
         self._reads_first = (

@@ -17,8 +17,10 @@ from molecule.connector_base.http.responses import body_errors
 from molecule.connectors.http import declared_writes
 from molecule.connectors.http.profiles.filters import with_list_styles
 from molecule.connectors.http.request import HttpRequest
+from molecule.connectors.http.sync.records import with_values
 from molecule.expression.expression import data_error
 from molecule.expression.template import StringTemplate, Template
+from molecule.model.codec import lossless_json
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 from molecule.model.errors import InvalidConfig
@@ -69,6 +71,9 @@ def with_key(
     key = str(call.effect_key)
     if "format" in location:
         key = str(uuid.uuid5(uuid.NAMESPACE_URL, key))
+    if "body" in location:
+        body = with_values(lossless_json.loads(message["content"]), {location["body"]: key})
+        return {**message, "content": lossless_json.dumps_outgoing(body)}
     if "query" in location:
         return {**message, "path": with_query(message["path"], {location["query"]: key})}
     if location["header"].lower() == "idempotency-key":  # The connection sends this one itself.

@@ -28,7 +28,7 @@ from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.sync.links import RecordId, WriteKind
 
-_OF_RECORDS: Final = ("changes", "find", "changed", "overlap", "settle", "untracked")
+_OF_RECORDS: Final = ("changes", "find", "changed", "overlap", "settle", "untracked", "read_lag")
 CHILD_SETTINGS: Final = {
     **{name: one for name, one in SETTINGS.items() if name not in _OF_RECORDS},
     "list": replace(SETTINGS["list"], doc="Path or request that lists the lines of `${parent}`."),

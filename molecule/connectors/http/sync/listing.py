@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from molecule.component.config import Config
 from molecule.component.sync.sides import SyncRecord, SyncSide
-from molecule.connector_base.http.lists.completeness import Progress, fingerprints
+from molecule.connector_base.http.lists.completeness import Progress, fingerprints, incomplete_list
 from molecule.connector_base.http.lists.evidence import is_positional
 from molecule.connector_base.http.lists.record_progress import REPEATS_ADVICE
 from molecule.connector_base.http.paginate import PageRules
@@ -124,6 +124,8 @@ class Listing:
         items = await self._paging.extract_items(response.body, self._side.names)
         if items is None:
             raise response.unexpected("the response has no list; check `items`")
+        if items and (failure := self._paging.failure(response.client, response.body)):
+            raise incomplete_list(failure)
         name = self.endpoint.id_field
         records = [record for one in items if (record := record_of(one, name))]
         if len(records) < len(items):

@@ -16,6 +16,7 @@ from molecule.component.sync.sides import (
 )
 from molecule.component.sync.values import same
 from molecule.connectors.http.sync.endpoint import Endpoint, is_outage
+from molecule.connectors.http.sync.field_updates import SplitUpdate
 from molecule.connectors.http.sync.records import value_at
 from molecule.connectors.http.sync.writing import WriteEndpoint
 from molecule.expression.expression import format_value
@@ -26,6 +27,8 @@ from molecule.model.sync.links import RecordId, Values, WriteKind
 
 def write_endpoint(side: Config, name: str, get: Endpoint | None) -> WriteEndpoint:
     """Return a side's `create`, `update` or `delete` request. Raises `InvalidConfig`."""
+    if name == "update" and side.has("field_update"):
+        return SplitUpdate(side, name, get)
     is_lockable = name != "delete" and side.has("locked_by")
     return (_LockableEndpoint if is_lockable else WriteEndpoint)(side, name, get)
 

@@ -114,6 +114,10 @@ SETTINGS: Final = {
         "Path or request that changes a record. Defaults to PATCH `item`.",
         {**_OVERWRITE, "send": _SEND},
     ),
+    "field_update": Field.group(
+        "Request that changes the `fields` which `update` cannot change.",
+        {**_REQUEST, "fields": Field.texts("Top-level fields that this request changes.")},
+    ).added_in("0.9.0"),
     "delete": Field.group(
         "Path or request that deletes a record. Defaults to DELETE `item`.", _OVERWRITE
     ),
@@ -138,6 +142,7 @@ SETTINGS: Final = {
         "Values with which a record's other fields cannot be written, such as `{active: false}`."
     ),
     "settle": Field.duration("How late a write without a response can appear.", default="30s"),
+    "read_lag": Field.duration("How late a read can show an accepted write.").added_in("0.9.0"),
     **_SHARED,
 }
 _SEARCHED: Final = re.compile(r"\$\{.*\b(?:value|match)\b", re.DOTALL)

@@ -1,7 +1,9 @@
 """A REST resource as one side of a sync."""
 
+import asyncio
 import contextlib
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
+from functools import partial
 from http import HTTPStatus
 from typing import Any, Final
 
@@ -23,6 +25,7 @@ from molecule.connectors.http.sync.children import Children
 from molecule.connectors.http.sync.cursors import ChangeCursor
 from molecule.connectors.http.sync.description import Description, Fields, with_selected
 from molecule.connectors.http.sync.endpoint import Endpoint, Response, is_outage
+from molecule.connectors.http.sync.late_writes import RecentWrite
 from molecule.connectors.http.sync.lines import CHILD_SETTINGS
 from molecule.connectors.http.sync.listing import ListEndpoint, Listing
 from molecule.connectors.http.sync.locked_records import lock_traits, write_endpoint
@@ -87,6 +90,7 @@ class RestSide(SyncSide):
         self._replaces = update is not None and update.replaces
         # Each run has its own copy of these.
         self._is_get_proven = False
+        self._recent_writes: Mapping[str, RecentWrite] = {}
         self._listed_ids: tuple[RecordId, ...] = ()
         self._absent_fields: frozenset[str] = frozenset()
 
@@ -204,7 +208,8 @@ class RestSide(SyncSide):
         records: dict[str, SyncRecord] = {}
         size = self._get.batch or 1
         for start in range(0, len(ids), size):
-            if len(batch := ids[start : start + size]) > 1:
+            batch = [x for x in ids[start : start + size] if str(x) not in self._recent_writes]
+            if len(batch) > 1:
                 try:
                     records |= (await self._read(batch))[0]
                 except StepError as error:
@@ -225,15 +230,19 @@ class RestSide(SyncSide):
         return hidden
 
     async def _get_one(self, record_id: RecordId) -> _ReadResult:
+        recent, read = self._recent_writes.get(str(record_id)), partial(self._read_one, record_id)
         try:
-            records, response = await self._read([record_id])
-            is_flagged = response.is_missing and response.status == HTTPStatus.OK
-            if not (records or is_flagged or self._is_get_proven):
-                await self._prove_get(response)
+            return await (recent.read(read) if recent else read())
         except StepError as error:
             if is_outage(error):
                 raise
             return error
+
+    async def _read_one(self, record_id: RecordId) -> SyncRecord | None:
+        records, response = await self._read([record_id])
+        is_flagged = response.is_missing and response.status == HTTPStatus.OK
+        if not (records or is_flagged or self._is_get_proven):
+            await self._prove_get(response)
         return records.get(str(record_id))
 
     async def _read(self, ids: Sequence[RecordId]) -> tuple[dict[str, SyncRecord], Response]:
@@ -273,11 +282,23 @@ class RestSide(SyncSide):
             if isinstance(last, StepError) and is_outage(last):
                 unsent = StepError(last.message, error_class=ErrorClass.TRANSIENT_DEFINITE)
                 results += [unsent.blaming(last.blame)] * (len(writes) - len(results))
+        if self.config.has("read_lag"):
+            self._note_writes(writes, results)
         # A response may lack unmapped fields, which a replacement that builds on it would blank.
         return [
             Written(one.id) if self._replaces and isinstance(one, SyncRecord) else one
             for one in results
         ]
+
+    def _note_writes(self, writes: Sequence[SyncWrite], results: Sequence[WriteResult]) -> None:
+        now_s = asyncio.get_running_loop().time()
+        shown_by_s = now_s + self.config.duration_ms("read_lag") / 1_000
+        recent = {key: one for key, one in self._recent_writes.items() if one.shown_by_s > now_s}
+        for write, result in zip(writes, results, strict=True):
+            if isinstance(result, SyncRecord | Written):
+                record_id = write.current.id if write.current else result.id
+                recent[str(record_id)] = RecentWrite(write, shown_by_s)
+        self._recent_writes = recent
 
 
 def _can_search(find: Endpoint, matched: Collection[str]) -> bool:
