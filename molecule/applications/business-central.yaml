@@ -1,7 +1,7 @@
 protocol: odata
 title: Business Central
 application:
-  summary: Customers, vendors, items, sales orders and sales invoices of Dynamics 365 Business Central online.
+  summary: Customers, vendors, items, taxes, sales orders, shipments, invoices, payments and credit memos of Dynamics 365 Business Central online.
   search_terms: [microsoft, dynamics 365, erp, navision, accounting, invoices]
   maturity: mock
   setup:
@@ -11,7 +11,11 @@ application:
     - Find the company's ID, which is its `id` in the API's list `companies`.
   notes:
     - A connection reaches one company. Add a connection for each further company.
-    - To create an order or an invoice with its lines, give a list in `salesOrderLines` or `salesInvoiceLines`. To read the lines, name that list in the step's `expand`. A sync does not include them.
+    - To create a document with its lines, give a list in `salesOrderLines`, `salesInvoiceLines` or `salesCreditMemoLines`. To read the lines, name that list or `salesShipmentLines` in the step's `expand`. A sync does not include them.
+    - To correct an order, find its `sales_order_lines` by `documentId`, and write single lines.
+    - "`customer_payments` are the lines of a journal. Find them by `journalId`. The API cannot post a journal, so post it in Business Central."
+    - An item's `inventory` is calculated from `item_ledger_entries`, so its change time may not move with the stock. List all items to copy the stock, or list the entries with a `cursor`.
+    - The API has tax groups and areas, but no rates. Business Central calculates each line's tax.
     - A line's `itemId` is the `id` of a record in `items`. The item's `number` belongs in `lineObjectNumber`, and a variant's ID in `itemVariantId`.
     - Steps output null for an empty string, the date 0001-01-01 and an ID of zeros in the declared fields, and write null in that form.
     - Let a sync match by one field. Business Central refuses a filter that joins different fields with `or`.
@@ -50,7 +54,6 @@ connection:
 defaults:
   key: id
   types: {id: Guid}
-  changed: lastModifiedDateTime
   # The requests inside a batch would not name the company.
   batch: false
   # Microsoft documents server-driven paging, but no order of GUIDs.
@@ -58,14 +61,15 @@ defaults:
   delete: true
   fields:
     id: {type: uuid, read_only: true}
-    number: string
-    lastModifiedDateTime: {type: timestamptz, read_only: true}
 records:
   customers:
     title: Customers
     entity_set: customers
     types: {paymentTermsId: Guid, creditLimit: Decimal}
+    changed: lastModifiedDateTime
     fields:
+      number: string
+      lastModifiedDateTime: {type: timestamptz, read_only: true}
       displayName: {type: string, empty: ""}
       addressLine1: {type: string, empty: ""}
       addressLine2: {type: string, empty: ""}
@@ -84,7 +88,10 @@ records:
     title: Vendors
     entity_set: vendors
     types: {paymentTermsId: Guid}
+    changed: lastModifiedDateTime
     fields:
+      number: string
+      lastModifiedDateTime: {type: timestamptz, read_only: true}
       displayName: {type: string, empty: ""}
       addressLine1: {type: string, empty: ""}
       addressLine2: {type: string, empty: ""}
@@ -102,7 +109,10 @@ records:
     title: Items
     entity_set: items
     types: {unitPrice: Decimal, unitCost: Decimal, inventory: Decimal}
+    changed: lastModifiedDateTime
     fields:
+      number: string
+      lastModifiedDateTime: {type: timestamptz, read_only: true}
       displayName: {type: string, empty: ""}
       itemCategoryCode: {type: string, empty: ""}
       gtin: {type: string, empty: ""}
@@ -112,11 +122,50 @@ records:
       unitPrice: decimal
       unitCost: decimal
       inventory: {type: decimal, read_only: true}
+      taxGroupCode: {type: string, empty: ""}
+  item_variants:
+    title: Item variants
+    entity_set: itemVariants
+    changed: lastModifiedDateTime
+    fields:
+      itemId: {type: uuid, empty: 00000000-0000-0000-0000-000000000000, description: The `id` of a record in `items`.}
+      itemNumber: {type: string, empty: ""}
+      description: {type: string, empty: ""}
+      code: string
+      lastModifiedDateTime: {type: timestamptz, read_only: true}
+  item_ledger_entries:
+    title: Item ledger entries
+    entity_set: itemLedgerEntries
+    create: false
+    update: false
+    delete: false
+    changed: lastModifiedDateTime
+    fields:
+      entryNumber: integer
+      entryType: string
+      itemNumber: {type: string, empty: ""}
+      documentNumber: {type: string, empty: ""}
+      postingDate: {type: date, empty: "0001-01-01"}
+      quantity: decimal
+      lastModifiedDateTime: {type: timestamptz, read_only: true}
+  locations:
+    title: Locations
+    entity_set: locations
+    changed: lastModifiedDateTime
+    fields:
+      code: string
+      displayName: {type: string, empty: ""}
+      city: {type: string, empty: ""}
+      country: {type: string, empty: ""}
+      lastModifiedDateTime: {type: timestamptz, read_only: true}
   sales_orders:
     title: Sales orders
     entity_set: salesOrders
     types: {customerId: Guid, orderDate: Date, requestedDeliveryDate: Date, totalAmountExcludingTax: Decimal, totalTaxAmount: Decimal, totalAmountIncludingTax: Decimal}
+    changed: lastModifiedDateTime
     fields:
+      number: string
+      lastModifiedDateTime: {type: timestamptz, read_only: true}
       externalDocumentNumber: {type: string, empty: ""}
       customerNumber: {type: string, empty: "", description: The `number` of a record in `customers`.}
       currencyCode: {type: string, empty: ""}
@@ -127,11 +176,82 @@ records:
       totalAmountExcludingTax: {type: decimal, read_only: true}
       totalTaxAmount: {type: decimal, read_only: true}
       totalAmountIncludingTax: {type: decimal, read_only: true}
+      discountAmount: decimal
+      pricesIncludeTax: {type: boolean, read_only: true}
+      email: {type: string, empty: ""}
+      phoneNumber: {type: string, empty: ""}
+      sellToAddressLine1: {type: string, empty: ""}
+      sellToAddressLine2: {type: string, empty: ""}
+      sellToCity: {type: string, empty: ""}
+      sellToState: {type: string, empty: ""}
+      sellToPostCode: {type: string, empty: ""}
+      sellToCountry: {type: string, empty: ""}
+      shipToName: {type: string, empty: ""}
+      shipToAddressLine1: {type: string, empty: ""}
+      shipToAddressLine2: {type: string, empty: ""}
+      shipToCity: {type: string, empty: ""}
+      shipToState: {type: string, empty: ""}
+      shipToPostCode: {type: string, empty: ""}
+      shipToCountry: {type: string, empty: ""}
+      shipmentMethodId: {type: uuid, empty: 00000000-0000-0000-0000-000000000000, description: The `id` of a record in `shipment_methods`.}
+      fullyShipped: boolean
+  sales_order_lines:
+    title: Lines of sales orders
+    entity_set: salesOrderLines
+    list: false
+    sync: false
+    fields:
+      documentId: {type: uuid, empty: 00000000-0000-0000-0000-000000000000, description: The `id` of a record in `sales_orders`.}
+      sequence: integer
+      lineType: {type: string, description: "For example, `Item`, `Account` or `Comment`."}
+      lineObjectNumber: {type: string, empty: "", description: The `number` of the item or the account.}
+      itemId: {type: uuid, empty: 00000000-0000-0000-0000-000000000000, description: The `id` of a record in `items`.}
+      itemVariantId: {type: uuid, empty: 00000000-0000-0000-0000-000000000000, description: The `id` of a record in `item_variants`.}
+      locationId: {type: uuid, empty: 00000000-0000-0000-0000-000000000000, description: The `id` of a record in `locations`.}
+      description: {type: string, empty: ""}
+      taxCode: {type: string, empty: ""}
+      quantity: decimal
+      unitPrice: decimal
+      discountAmount: decimal
+      discountPercent: decimal
+      shipQuantity: decimal
+      invoiceQuantity: decimal
+      shippedQuantity: decimal
+      invoicedQuantity: decimal
+      taxPercent: {type: decimal, read_only: true}
+      amountExcludingTax: {type: decimal, read_only: true}
+      totalTaxAmount: {type: decimal, read_only: true}
+      amountIncludingTax: {type: decimal, read_only: true}
+  sales_shipments:
+    title: Posted sales shipments
+    entity_set: salesShipments
+    create: false
+    update: false
+    delete: false
+    changed: lastModifiedDateTime
+    fields:
+      number: string
+      orderNumber: {type: string, empty: ""}
+      externalDocumentNumber: {type: string, empty: ""}
+      customerNumber: {type: string, empty: ""}
+      shipmentMethodCode: {type: string, empty: ""}
+      postingDate: {type: date, empty: "0001-01-01"}
+      shipToName: {type: string, empty: ""}
+      shipToAddressLine1: {type: string, empty: ""}
+      shipToAddressLine2: {type: string, empty: ""}
+      shipToCity: {type: string, empty: ""}
+      shipToState: {type: string, empty: ""}
+      shipToPostCode: {type: string, empty: ""}
+      shipToCountry: {type: string, empty: ""}
+      lastModifiedDateTime: {type: timestamptz, read_only: true}
   sales_invoices:
     title: Sales invoices
     entity_set: salesInvoices
     types: {customerId: Guid, invoiceDate: Date, postingDate: Date, dueDate: Date, totalAmountExcludingTax: Decimal, totalTaxAmount: Decimal, totalAmountIncludingTax: Decimal}
+    changed: lastModifiedDateTime
     fields:
+      number: string
+      lastModifiedDateTime: {type: timestamptz, read_only: true}
       externalDocumentNumber: {type: string, empty: ""}
       customerNumber: {type: string, empty: "", description: The `number` of a record in `customers`.}
       currencyCode: {type: string, empty: ""}
@@ -143,6 +263,115 @@ records:
       totalAmountExcludingTax: {type: decimal, read_only: true}
       totalTaxAmount: {type: decimal, read_only: true}
       totalAmountIncludingTax: {type: decimal, read_only: true}
+      discountAmount: decimal
+      pricesIncludeTax: {type: boolean, read_only: true}
+      email: {type: string, empty: ""}
+      phoneNumber: {type: string, empty: ""}
+      sellToAddressLine1: {type: string, empty: ""}
+      sellToAddressLine2: {type: string, empty: ""}
+      sellToCity: {type: string, empty: ""}
+      sellToState: {type: string, empty: ""}
+      sellToPostCode: {type: string, empty: ""}
+      sellToCountry: {type: string, empty: ""}
+      shipToName: {type: string, empty: ""}
+      shipToAddressLine1: {type: string, empty: ""}
+      shipToAddressLine2: {type: string, empty: ""}
+      shipToCity: {type: string, empty: ""}
+      shipToState: {type: string, empty: ""}
+      shipToPostCode: {type: string, empty: ""}
+      shipToCountry: {type: string, empty: ""}
+      orderNumber: {type: string, empty: "", read_only: true}
+      remainingAmount: decimal
+  sales_credit_memos:
+    title: Sales credit memos
+    entity_set: salesCreditMemos
+    changed: lastModifiedDateTime
+    fields:
+      number: string
+      externalDocumentNumber: {type: string, empty: ""}
+      customerNumber: {type: string, empty: ""}
+      invoiceNumber: {type: string, empty: ""}
+      currencyCode: {type: string, empty: ""}
+      customerId: {type: uuid, empty: 00000000-0000-0000-0000-000000000000, description: The `id` of a record in `customers`.}
+      invoiceId: {type: uuid, empty: 00000000-0000-0000-0000-000000000000, description: The `id` of a record in `sales_invoices`.}
+      creditMemoDate: {type: date, empty: "0001-01-01"}
+      postingDate: {type: date, empty: "0001-01-01"}
+      status: {type: string, read_only: true}
+      totalAmountExcludingTax: {type: decimal, read_only: true}
+      totalTaxAmount: {type: decimal, read_only: true}
+      totalAmountIncludingTax: {type: decimal, read_only: true}
+      discountAmount: decimal
+      pricesIncludeTax: {type: boolean, read_only: true}
+      email: {type: string, empty: ""}
+      phoneNumber: {type: string, empty: ""}
+      sellToAddressLine1: {type: string, empty: ""}
+      sellToAddressLine2: {type: string, empty: ""}
+      sellToCity: {type: string, empty: ""}
+      sellToState: {type: string, empty: ""}
+      sellToPostCode: {type: string, empty: ""}
+      sellToCountry: {type: string, empty: ""}
+      lastModifiedDateTime: {type: timestamptz, read_only: true}
+  customer_payment_journals:
+    title: Customer payment journals
+    entity_set: customerPaymentJournals
+    changed: lastModifiedDateTime
+    fields:
+      code: string
+      displayName: {type: string, empty: ""}
+      balancingAccountNumber: {type: string, empty: ""}
+      lastModifiedDateTime: {type: timestamptz, read_only: true}
+  customer_payments:
+    title: Unposted customer payments
+    entity_set: customerPayments
+    list: false
+    sync: false
+    changed: lastModifiedDateTime
+    fields:
+      journalId: {type: uuid, empty: 00000000-0000-0000-0000-000000000000, description: The `id` of a record in `customer_payment_journals`.}
+      customerId: {type: uuid, empty: 00000000-0000-0000-0000-000000000000, description: The `id` of a record in `customers`.}
+      appliesToInvoiceId: {type: uuid, empty: 00000000-0000-0000-0000-000000000000, description: The `id` of a record in `sales_invoices`.}
+      customerNumber: {type: string, empty: ""}
+      appliesToInvoiceNumber: {type: string, empty: ""}
+      documentNumber: {type: string, empty: ""}
+      externalDocumentNumber: {type: string, empty: ""}
+      description: {type: string, empty: ""}
+      postingDate: {type: date, empty: "0001-01-01"}
+      amount: decimal
+      lastModifiedDateTime: {type: timestamptz, read_only: true}
+  payment_methods:
+    title: Payment methods
+    entity_set: paymentMethods
+    changed: lastModifiedDateTime
+    fields:
+      code: string
+      displayName: {type: string, empty: ""}
+      lastModifiedDateTime: {type: timestamptz, read_only: true}
+  shipment_methods:
+    title: Shipment methods
+    entity_set: shipmentMethods
+    changed: lastModifiedDateTime
+    fields:
+      code: string
+      displayName: {type: string, empty: ""}
+      lastModifiedDateTime: {type: timestamptz, read_only: true}
+  tax_groups:
+    title: Tax groups
+    entity_set: taxGroups
+    changed: lastModifiedDateTime
+    fields:
+      code: string
+      displayName: {type: string, empty: ""}
+      taxType: string
+      lastModifiedDateTime: {type: timestamptz, read_only: true}
+  tax_areas:
+    title: Tax areas
+    entity_set: taxAreas
+    changed: lastModifiedDateTime
+    fields:
+      code: string
+      displayName: {type: string, empty: ""}
+      taxType: string
+      lastModifiedDateTime: {type: timestamptz, read_only: true}
 operations:
   post_invoice:
     summary: Post a draft sales invoice.
@@ -156,6 +385,24 @@ operations:
     inputs:
       record_id: {required: true, description: ID of the sales order., schema: {type: string}}
     binding: {operation: action, name: Microsoft.NAV.shipAndInvoice, entity_set: salesOrders, key: "${record_id}", types: {key: Guid}}
+  cancel_invoice:
+    summary: Cancel a posted sales invoice.
+    effect: once
+    inputs:
+      record_id: {required: true, description: ID of the sales invoice., schema: {type: string}}
+    binding: {operation: action, name: Microsoft.NAV.cancel, entity_set: salesInvoices, key: "${record_id}", types: {key: Guid}}
+  credit_invoice:
+    summary: Create a corrective credit memo for a posted sales invoice.
+    effect: once
+    inputs:
+      record_id: {required: true, description: ID of the sales invoice., schema: {type: string}}
+    binding: {operation: action, name: Microsoft.NAV.makeCorrectiveCreditMemo, entity_set: salesInvoices, key: "${record_id}", types: {key: Guid}}
+  post_credit_memo:
+    summary: Post a draft sales credit memo.
+    effect: once
+    inputs:
+      record_id: {required: true, description: ID of the credit memo., schema: {type: string}}
+    binding: {operation: action, name: Microsoft.NAV.post, entity_set: salesCreditMemos, key: "${record_id}", types: {key: Guid}}
 webhooks:
   changes:
     summary: Records of a subscribed type were created, changed or deleted.

@@ -11,8 +11,8 @@ application:
   notes:
     - A connection reaches one spreadsheet, so each environment can have its own.
     - A row has no ID, and its number changes when someone sorts the sheet or inserts a row. No step therefore updates or deletes a row, and a sheet cannot be a side of a sync.
-    - Values are stored as they are. A string such as `=A1` or `007` stays text, and never becomes a formula, a number or a date.
-    - Sheets stores a number as a double. Write a number with more than 15 digits as a string, or it loses digits.
+    - Values are stored as they are, and a decimal as a number. A string such as `=A1` or `007` stays text, and never becomes a formula, a number or a date.
+    - Sheets stores a number as a double. A number with more than 15 digits before the point is therefore written as text, and a longer fraction is rounded.
     - Reads output numbers without their format, and dates and times as the sheet shows them.
     - "`read_rows` reads the sheet in one request, and fails with `expression_timeout` above about 30,000 cells. Read a larger sheet with `read_range`."
     - "`append_rows` does not read the header, so give the values in the order of the columns. The table must start in cell A1."
@@ -39,6 +39,8 @@ connection:
     base_url: "https://sheets.googleapis.com/v4/spreadsheets/{spreadsheet}"
     token_url: https://oauth2.googleapis.com/token
     credential: "{key}"
+defaults:
+  decimals: number
 operations:
   read_rows:
     summary: Output each row of a sheet as a map, with the names in the first row. Blank rows are skipped, and a column without a name is called column_N.
@@ -84,7 +86,11 @@ operations:
       method: POST
       path: /values/${"'" & $string(sheet) & "'!A1"}:append
       query: {valueInputOption: RAW, insertDataOption: INSERT_ROWS}
-      body: {values: "${rows}"}
+      # A cell holds a double, which would change the last digits of a long ID.
+      body:
+        values: >-
+          ${$contains($string(rows), /[\[,]-?\d{16}/) ? $reduce(rows, function($done, $row) { $append($done, [[$map($row, function($cell) {
+          $type($cell) = "number" and $abs($cell) >= 1e15 ? $string($cell) : $cell })]]) }, []) : rows}
       result: updates
   write_range:
     summary: Overwrite the cells of a range, whatever they hold. A null empties its cell, and cells without a value stay as they are.
@@ -100,4 +106,5 @@ operations:
       body:
         values: >-
           ${($assert($type(rows) = "array" and $not(false in $map(rows, function($row) { $type($row) = "array" })), "rows must be a list of lists");
-          $reduce(rows, function($done, $row) { $append($done, [[$map($row, function($cell) { $cell = null ? "" : $cell })]]) }, []))}
+          $reduce(rows, function($done, $row) { $append($done, [[$map($row, function($cell) {
+          $cell = null ? "" : $type($cell) = "number" and $abs($cell) >= 1e15 ? $string($cell) : $cell })]]) }, []))}

@@ -7,16 +7,18 @@ application:
   setup:
     - Choose the Atlassian account that Molecule should act as, and give it access to the projects.
     - Create an API token for that account.
+    - A service account's token has scopes, and works only at `https://api.atlassian.com/ex/jira/CLOUD_ID`. Give it `read:jira-user`, `read:jira-work` and `write:jira-work`, and use that address.
   notes:
     - An issue's values are under `fields`, as in `fields.summary`. A new issue needs `fields.summary` and `fields.issuetype`.
     - Descriptions and comments are objects in the Atlassian Document Format, not strings.
     - An update cannot change the status. Use the step `transition`, with an ID from the step `transitions`.
     - Jira handles a request with an expired token as anonymous, and says so only in the header `X-Seraph-LoginReason`. The connection fails such a request with `http_401`, so a proxy must pass that header on.
     - A search leaves out the issues that the account may not see, without an error.
-    - Jira's search can lack recent changes, so a sync looks back five minutes at each poll.
+    - Jira's search can lack recent changes, so a sync and a list with a `cursor` look back five minutes.
     - The profile has no webhook, and sets no rate limit.
   sources:
     sign-in: https://developer.atlassian.com/cloud/jira/service-desk/basic-auth-for-rest-apis
+    tokens with scopes: https://support.atlassian.com/user-management/docs/manage-api-tokens-for-service-accounts
     records and paging (a third party's copy of Atlassian's specification): https://github.com/jarekbird/jira-api-mcp-wrapper/blob/fea6054694f99860c85887a64b9f169fec71ed18/swagger-v3.v3.json
     times in JQL (a third party's copy of Atlassian's page for Data Center): https://github.com/DevGuyRash/carvana-workflows/blob/955ca42ebeb71aa59d026427b237a0a7070972e5/context/sites/atlassian/jira_advanced_searching_fields_reference.md
     anonymous searches: https://support.atlassian.com/jira/kb/jira-cloud-jql-search-rest-api-returns-200-ok-without-api-token/
@@ -24,7 +26,7 @@ application:
     that header with status 200 (a report by ServiceNow): https://support.servicenow.com/kb?id=kb_article_view&sysparm_article=KB2942093
 connection:
   ask:
-    address: {title: Address, description: The address of your site., example: "https://example.atlassian.net", pattern: 'https?://[^/]+'}
+    address: {title: Address, description: "The address of your site. For a token with scopes, use https://api.atlassian.com/ex/jira/CLOUD_ID.", example: "https://example.atlassian.net", pattern: 'https?://[^/]+(/ex/jira/[A-Za-z0-9-]+)?'}
     email: {title: Email address, description: The address of the Atlassian account.}
   credentials:
     token: {title: API token, description: An API token of that account.}

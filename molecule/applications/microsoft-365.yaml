@@ -16,6 +16,7 @@ application:
     - Users and groups have only the properties in the parameter `properties`. Add each further property that a step or a sync needs.
     - A new user needs a `passwordProfile`, whose password is stored with the execution like any other value.
     - A sync reads the whole list at each poll.
+    - Entra ID can show a written user or group late. A sync waits up to a minute for it before it judges the stored values.
     - The webhook needs a subscription whose `clientState` is the listener's key. The profile does not create it. Run `renew_subscription` on a schedule, because Graph deletes a subscription when it expires.
     - A notification holds a list in `value`, and names the changed resources without their values.
     - To send email through Exchange Online, use the `mail` connector with OAuth2. Files, calendars and Teams are not included, but `http.request` and `http.paginate` can call them through this connection.
@@ -29,6 +30,7 @@ application:
     updating list items: https://github.com/microsoftgraph/microsoft-graph-docs-contrib/blob/main/api-reference/v1.0/api/listitem-update.md
     users and groups: https://pypi.org/project/msgraph-sdk/1.65.0/
     properties and filters: https://www.npmjs.com/package/@microsoft/microsoft-graph-types/v/2.43.1
+    late reads: https://devblogs.microsoft.com/identity/designing-for-eventual-consistency-for-microsoft-entra/
     updating users: https://github.com/microsoftgraph/microsoft-graph-docs-contrib/blob/main/api-reference/v1.0/api/user-update.md
     webhooks: https://github.com/microsoftgraph/microsoft-graph-docs-contrib/blob/main/concepts/change-notifications-delivery-webhooks.md
 connection:
@@ -72,6 +74,7 @@ records:
       _etag: {type: string, read_only: true}
   users:
     title: Users
+    read_lag: 1m
     params:
       properties:
         description: The properties to read, separated by commas. They must include `id`.
@@ -101,6 +104,7 @@ records:
       officeLocation: string
   groups:
     title: Groups
+    read_lag: 1m
     params:
       properties:
         description: The properties to read, separated by commas. They must include `id`.

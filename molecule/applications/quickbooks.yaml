@@ -14,6 +14,7 @@ application:
     - A create without a response is in doubt, because the profile's sources do not say how long QuickBooks remembers a `requestid`. Use a `find` step in `verify`.
     - A search takes a record's name or number, such as `DisplayName` or `DocNumber`. A sync that matches by another field reads the whole list instead.
     - "To retire a customer, a vendor or an item, update it with `Active: false`. Lists include inactive records."
+    - QuickBooks appends ` (deleted)` to the name of an inactive record, and refuses to change its other fields. Reads and searches use the name without that suffix, and a reactivation restores it. Only third-party clients confirm this behavior.
     - Bills and payments can be created, read and deleted, but not updated. Payments have no `find` step.
     - A webhook event names the changed records without their values. Read them with a `get` step.
     - Lists are sorted by creation time, because Intuit has announced that `Id` is no longer sortable. Intuit states no order for records that were created in the same second. If their order changes between two pages, one record comes twice in place of another, and the list fails. If it fails again, lower `MAXRESULTS` under `overrides`.
@@ -92,14 +93,22 @@ records:
       fields: [DisplayName, CompanyName, GivenName, FamilyName]
       query:
         query: >-
-          SELECT * FROM Customer WHERE Active IN (true, false) AND ${$join($each(match, function($value, $name) {
-          $name & " = '" & $replace($replace($string($value), "\\", "\\\\"), "'", "\\'") & "'" }), " AND ")}
+          SELECT * FROM Customer WHERE Active IN (true, false) AND ${$join($each(match, function($value, $name) {(
+          $text := $replace($replace($string($value), "\\", "\\\\"), "'", "\\'");
+          $name = "DisplayName" ? $name & " IN ('" & $text & "', '" & $text & " (deleted)')" : $name & " = '" & $text & "'") }), " AND ")}
           ORDERBY MetaData.CreateTime STARTPOSITION 1 MAXRESULTS 1000
-    items: $list(QueryResponse.Customer)
+    items: '$list(QueryResponse.Customer.$merge([$, Active = false ? {"DisplayName": $replace(DisplayName, / \(deleted\)$/, "")}]))'
+    locked_by: {Active: false}
+    get: {result: 'Customer.$merge([$, Active = false ? {"DisplayName": $replace(DisplayName, / \(deleted\)$/, "")}])'}
     item: /customer/${id}
     wrap: Customer
     create: {path: /customer, body: "${values}"}
-    update: {path: /customer}
+    update:
+      path: /customer
+      body: >-
+        ${$merge([record.Active = false and values.Active = true ? {"DisplayName": record.DisplayName} : {}, values,
+        {"Id": $string(id), "SyncToken": $string(version), "sparse": true}])}
+      result: 'Customer.$merge([$, Active = false ? {"DisplayName": $replace(DisplayName, / \(deleted\)$/, "")}])'
     delete: false
     fields:
       Id: {type: string, read_only: true}
@@ -129,14 +138,22 @@ records:
       fields: [DisplayName, CompanyName, GivenName, FamilyName]
       query:
         query: >-
-          SELECT * FROM Vendor WHERE Active IN (true, false) AND ${$join($each(match, function($value, $name) {
-          $name & " = '" & $replace($replace($string($value), "\\", "\\\\"), "'", "\\'") & "'" }), " AND ")}
+          SELECT * FROM Vendor WHERE Active IN (true, false) AND ${$join($each(match, function($value, $name) {(
+          $text := $replace($replace($string($value), "\\", "\\\\"), "'", "\\'");
+          $name = "DisplayName" ? $name & " IN ('" & $text & "', '" & $text & " (deleted)')" : $name & " = '" & $text & "'") }), " AND ")}
           ORDERBY MetaData.CreateTime STARTPOSITION 1 MAXRESULTS 1000
-    items: $list(QueryResponse.Vendor)
+    items: '$list(QueryResponse.Vendor.$merge([$, Active = false ? {"DisplayName": $replace(DisplayName, / \(deleted\)$/, "")}]))'
+    locked_by: {Active: false}
+    get: {result: 'Vendor.$merge([$, Active = false ? {"DisplayName": $replace(DisplayName, / \(deleted\)$/, "")}])'}
     item: /vendor/${id}
     wrap: Vendor
     create: {path: /vendor, body: "${values}"}
-    update: {path: /vendor}
+    update:
+      path: /vendor
+      body: >-
+        ${$merge([record.Active = false and values.Active = true ? {"DisplayName": record.DisplayName} : {}, values,
+        {"Id": $string(id), "SyncToken": $string(version), "sparse": true}])}
+      result: 'Vendor.$merge([$, Active = false ? {"DisplayName": $replace(DisplayName, / \(deleted\)$/, "")}])'
     delete: false
     fields:
       Id: {type: string, read_only: true}
@@ -165,14 +182,22 @@ records:
       fields: [Name]
       query:
         query: >-
-          SELECT * FROM Item WHERE Active IN (true, false) AND ${$join($each(match, function($value, $name) {
-          $name & " = '" & $replace($replace($string($value), "\\", "\\\\"), "'", "\\'") & "'" }), " AND ")}
+          SELECT * FROM Item WHERE Active IN (true, false) AND ${$join($each(match, function($value, $name) {(
+          $text := $replace($replace($string($value), "\\", "\\\\"), "'", "\\'");
+          $name = "Name" ? $name & " IN ('" & $text & "', '" & $text & " (deleted)')" : $name & " = '" & $text & "'") }), " AND ")}
           ORDERBY MetaData.CreateTime STARTPOSITION 1 MAXRESULTS 1000
-    items: $list(QueryResponse.Item)
+    items: '$list(QueryResponse.Item.$merge([$, Active = false ? {"Name": $replace(Name, / \(deleted\)$/, "")}]))'
+    locked_by: {Active: false}
+    get: {result: 'Item.$merge([$, Active = false ? {"Name": $replace(Name, / \(deleted\)$/, "")}])'}
     item: /item/${id}
     wrap: Item
     create: {path: /item, body: "${values}"}
-    update: {path: /item}
+    update:
+      path: /item
+      body: >-
+        ${$merge([record.Active = false and values.Active = true ? {"Name": record.Name} : {}, values,
+        {"Id": $string(id), "SyncToken": $string(version), "sparse": true}])}
+      result: 'Item.$merge([$, Active = false ? {"Name": $replace(Name, / \(deleted\)$/, "")}])'
     delete: false
     fields:
       Id: {type: string, read_only: true}

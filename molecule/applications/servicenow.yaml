@@ -6,6 +6,7 @@ application:
   maturity: mock
   setup:
     - Create a user for Molecule, with a password and with roles that may read and write the tables.
+    - Mark the user as **Web service access only**, or give it the role `snc_basic_auth_api_access`. An instance that restricts basic authentication refuses all other users.
     - For a table of your own, allow access through web services in its application access settings.
   notes:
     - Every value is a string, and a reference is the `sys_id` of its record. An empty string becomes null in the fields that the profile declares.
@@ -13,12 +14,15 @@ application:
     - Access rules hide records and fields without an error. ServiceNow's total counts hidden records, so the profile does not check it.
     - ServiceNow ignores a condition on an unknown field. Check the names in the parameter `filter` and in a search of `rows`, or the result has too many records.
     - A list of changes starts 12 hours before `since`, so that it is complete whichever time zone ServiceNow assumes.
+    - ServiceNow cancels a slow page after it has sent the status 200. The page is then read again. If that keeps failing, lower `sysparm_limit` under `overrides`.
     - A create without a response is in doubt. Put your own key into `correlation_id`, and look for it with a `find` step in `verify`.
     - An update with `comments` or `work_notes` adds an entry each time, so an update without a response is in doubt too.
     - A search refuses a value that starts with `javascript:`, because ServiceNow would run it.
     - An administrator sets the instance's rate limits. A throttled request waits for `Retry-After`.
   sources:
     sign-in, empty values and times: https://www.servicenow.com/docs/r/api-reference/rest-api-explorer/c_RESTAPI.html
+    restricted basic authentication: https://www.servicenow.com/docs/r/platform-security/authentication/basic-auth-restriction.html
+    cancelled pages: https://github.com/ServiceNow/PySNC/blob/main/pysnc/record.py
     tables and paging: https://www.servicenow.com/docs/r/api-reference/rest-apis/c_TableAPI.html
     queries: https://www.servicenow.com/docs/r/platform-user-interface/c_EncodedQueryStrings.html
     escaping: https://www.servicenow.com/docs/r/api-reference/server-api-reference/GlideStringUtilScopedAPI.html
@@ -51,16 +55,19 @@ defaults:
   params:
     filter: {description: "An encoded query that the listed records meet, such as `active=true`.", required: false}
   list:
+    retry_if: $exists(error) and $exists(result)
     query:
       sysparm_limit: 500
       sysparm_query: '${params.filter ? params.filter & "^" : ""}ORDERBYsys_id'
   changes:
+    retry_if: $exists(error) and $exists(result)
     query:
       sysparm_limit: 500
       sysparm_query: >-
         ${params.filter ? params.filter & "^" : ""}sys_updated_on>=${
         $replace($substring($fromMillis(since_ms - 43200000), 0, 19), "T", " ")}^ORDERBYsys_id
   find:
+    retry_if: $exists(error) and $exists(result)
     query:
       sysparm_limit: 500
       sysparm_query: >-

@@ -12,15 +12,19 @@ application:
     - Slack reports errors with status 200, and the steps fail with its error code. After `fatal_error` or `internal_error`, a write is in doubt.
     - Listing channels needs the scopes `channels:read` and `groups:read`. Users need `users:read`, and their addresses `users:read.email`.
     - A message's ID is its `ts`. Keep it as a string. To reply in a thread, set `thread_ts` in the new message.
+    - "An update of a message reads it first, which needs a history scope such as `channels:history`. It keeps the message's `blocks` unless you give others, or `blocks: []`."
+    - "`since` and `cursor: ts` select messages by the time of posting, so they miss later edits. A list has no replies in threads, but `get` reads one."
     - Each method has its own rate limit, and the steps wait when Slack asks them to. Post at most one message a second to a channel.
     - Users and channels can be the source of a sync. Slack cannot read a single user group, so those have only steps.
     - The webhook's secret is the app's signing secret. The listener answers Slack's URL verification itself.
-    - Reading threads, files, rotating tokens and the admin methods are left out.
+    - Listing threads, files, rotating tokens and the admin methods are left out.
   sources:
     sign-in, methods, paging and request signatures: https://pypi.org/project/slack-sdk/3.53.0/
     fields: https://www.npmjs.com/package/@slack/web-api/v/8.8.0
     scopes and error codes: https://github.com/slackapi/slack-api-specs/blob/master/web-api/slack_web_openapi_v2.json
     fatal_error and internal_error, read in a third-party copy: https://docs.slack.dev/reference/methods/conversations.members
+    blocks in an update: https://docs.slack.dev/reference/methods/chat.update/
+    reading a reply: https://github.com/slackapi/bolt-python/issues/783
     rate limits: https://api.slack.com/docs/rate-limits
     URL verification: https://api.slack.com/events/url_verification
 connection:
@@ -53,16 +57,23 @@ records:
     id: ts
     list: /conversations.history?channel=${params.channel}&limit=200
     items: messages
+    changes: /conversations.history?channel=${params.channel}&limit=200&oldest=${$floor(since_ms / 1000)}&inclusive=true
+    changed: ts
+    # The history lacks the replies in threads.
     get:
-      path: /conversations.history?channel=${params.channel}&oldest=${id}&latest=${id}&inclusive=true
+      path: /conversations.replies?channel=${params.channel}&ts=${id}&limit=1
       result: messages
+      missing_if: body.error = 'thread_not_found'
     create:
       path: /chat.postMessage
       body: "${$merge([values, {'channel': params.channel}])}"
       result: "$merge([message, {'ts': ts}])"
     update:
       path: /chat.update
-      body: "${$merge([values, {'channel': params.channel, 'ts': id}])}"
+      # A `text` alone would remove the blocks. Those of the type rich_text only mirror the text.
+      body: >-
+        ${$merge([$count(record.blocks[type != 'rich_text']) > 0 ? {'blocks': record.blocks} : {}, values,
+        {'channel': params.channel, 'ts': id}])}
       result: "$merge([message, {'ts': ts}])"
     sync: false
     # Slack adds its own markup to links and mentions.

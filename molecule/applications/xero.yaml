@@ -9,7 +9,7 @@ application:
     - Store the secret, and choose **Connect** to grant access to your organisation.
     - If you do not know the tenant ID, run the step `xero.organisations` once, and put the `tenantId` into the connection's `xero-tenant-id` header.
   notes:
-    - Xero allows 60 requests a minute and 5,000 a day for each organisation. A sync costs at least one request for each poll, so poll at most once a minute.
+    - Xero allows 60 requests a minute for each organisation, and 1,000 a day on the Starter tier or else 5,000. A poll costs at least one request for each record type, so on the Starter tier poll one type at most every five minutes.
     - Xero remembers an idempotency key for about six minutes. A create without a response is repeated for five minutes, and is in doubt afterwards.
     - "`invoices` holds sales invoices, whose `Type` is `ACCREC`, and bills, whose `Type` is `ACCPAY`."
     - An update with `LineItems` replaces all lines, so send those that should stay too.
@@ -21,6 +21,7 @@ application:
     records, paging and errors: https://github.com/XeroAPI/Xero-OpenAPI/blob/master/xero_accounting.yaml
     scopes and idempotency keys: https://github.com/XeroAPI/xero-prompt-library/blob/main/python/SKILL.md
     filters and lines: https://github.com/XeroAPI/xero-mcp-server
+    the limit of the Starter tier, and the page size (a third party): https://www.maesn.com/blog/how-to-integrate-with-xero-api
     rate limits: https://developer.xero.com/faq/limits
     webhooks: https://github.com/XeroAPI/Xero-OpenAPI/blob/master/xero-webhooks.yaml
     webhook handshake: https://developer.xero.com/documentation/webhooks/configuring-your-server
@@ -113,7 +114,7 @@ records:
   contacts:
     title: Contacts
     id: ContactID
-    list: /api.xro/2.0/Contacts?order=ContactID&includeArchived=true
+    list: /api.xro/2.0/Contacts?pageSize=1000&order=ContactID&includeArchived=true
     item: /api.xro/2.0/Contacts/${id}
     total: pagination.itemCount
     find: {fields: [Name, EmailAddress, ContactNumber, AccountNumber]}
@@ -133,13 +134,13 @@ records:
       DefaultCurrency: string
       Addresses: array
       Phones: array
-      IsCustomer: boolean
-      IsSupplier: boolean
+      IsCustomer: {type: boolean, read_only: true}
+      IsSupplier: {type: boolean, read_only: true}
       UpdatedDateUTC: {type: timestamptz, read_only: true}
   invoices:
     title: Invoices and bills
     id: InvoiceID
-    list: /api.xro/2.0/Invoices?order=InvoiceID&includeArchived=true&unitdp=4
+    list: /api.xro/2.0/Invoices?pageSize=1000&order=InvoiceID&includeArchived=true&unitdp=4
     item: /api.xro/2.0/Invoices/${id}?unitdp=4
     total: pagination.itemCount
     find: {fields: [InvoiceNumber, Reference]}
@@ -167,7 +168,7 @@ records:
   credit_notes:
     title: Credit notes
     id: CreditNoteID
-    list: /api.xro/2.0/CreditNotes?order=CreditNoteID&unitdp=4
+    list: /api.xro/2.0/CreditNotes?pageSize=1000&order=CreditNoteID&unitdp=4
     item: /api.xro/2.0/CreditNotes/${id}?unitdp=4
     total: pagination.itemCount
     find: {fields: [CreditNoteNumber, Reference]}
@@ -190,7 +191,7 @@ records:
   payments:
     title: Payments
     id: PaymentID
-    list: /api.xro/2.0/Payments?order=PaymentID
+    list: /api.xro/2.0/Payments?pageSize=1000&order=PaymentID
     item: /api.xro/2.0/Payments/${id}
     total: pagination.itemCount
     find: {fields: [Reference]}
@@ -216,7 +217,8 @@ records:
     total: $count(Items)
     find: {fields: [Code, Name]}
     create: {path: "/api.xro/2.0/Items?summarizeErrors=true&unitdp=4", body: {Items: ["${values}"]}}
-    update: {body: {Items: ["${values}"]}}
+    # Xero requires the code in every write.
+    update: {body: {Items: ["${$merge([{'Code': record.Code}, values])}"]}}
     delete: {error_if: $exists(*.ValidationErrors.Message)}
     fields:
       ItemID: {type: uuid, read_only: true}

@@ -18,7 +18,10 @@ application:
     - A create whose response was lost is in doubt, because the profile does not rely on Zendesk's idempotency keys. Updates do not check for concurrent edits.
     - A webhook's secret is its signing secret. You choose the body in Zendesk, so add `dedup` to the trigger if it has an ID.
     - The filters of `tickets.find` and `users.find` are confirmed only by third-party copies of Zendesk's API description. If Zendesk ignored one, the search would be slow, but its result would be right.
-    - Full-text search, attachments, further email addresses of a user and the help center are left out.
+    - "A new user or address gets no verification email. To send one to a new user, add `skip_verify_email: false` to the values."
+    - An update of a user's `email` adds the address as the primary one, and keeps the former one. Zendesk refuses an address that a user already has, so make such an address primary in Zendesk.
+    - A sync of users, and `users.list` with `since`, read the incremental export too. With `cursor`, that step reads all users and outputs the changed ones.
+    - Full-text search, attachments and the help center are left out.
   sources:
     sign-in: https://developer.zendesk.com/api-reference/ticketing/oauth/grant_type_tokens/
     scope: https://github.com/zendesk/zendesk_api_client_php/blob/master/src/Zendesk/API/Utilities/OAuth.php
@@ -29,6 +32,7 @@ application:
     ticket endpoints: https://github.com/zendesk/zendesk_api_client_php/blob/master/src/Zendesk/API/Resources/Core/Tickets.php
     other endpoints and their filters, read in third-party copies of Zendesk's OpenAPI description: https://github.com/api-evangelist/zendesk/tree/main/openapi/_original
     archived tickets, read in a third-party copy: https://support.zendesk.com/hc/en-us/articles/4408887617050
+    email addresses: https://developer.zendesk.com/api-reference/ticketing/users/user_identities/
     export of tickets: https://developer.zendesk.com/documentation/ticketing/managing-tickets/using-the-incremental-export-api
     limits of the export, and its parameters in a third-party copy: https://developer.zendesk.com/api-reference/ticketing/ticket-management/incremental_exports/
     creating tickets: https://developer.zendesk.com/documentation/ticketing/managing-tickets/creating-and-updating-tickets
@@ -106,7 +110,23 @@ records:
     items: users
     wrap: user
     find: {fields: [external_id], query: {"page[size]": 100, external_id: "${match.external_id}"}}
+    changes:
+      path: /incremental/users/cursor?start_time=${$floor(since_ms / 1000)}
+      items: $exists(users) ? $list(users[$not(active = false)])
+      by: cursor
+      next: after_cursor
+      more: end_of_stream = false
+      parameter: cursor
+    overlap: 3m
     get: {missing_if: body.user.active = false}
+    create: {path: /users, body: {user: "${$merge([{'skip_verify_email': true}, values])}"}}
+    # An `email` in an update of the user would only add a second address.
+    field_update:
+      fields: [email]
+      method: POST
+      path: /users/${id}/identities
+      body: {identity: {type: email, value: "${values.email}", primary: true, skip_verify_email: true}}
+    read_back: true
     fields:
       id: {type: integer, read_only: true}
       external_id: string

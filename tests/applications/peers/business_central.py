@@ -17,7 +17,12 @@ from tests.applications.peer import Sample
 
 _ORIGIN = "https://api.businesscentral.dynamics.com"
 _COMPANY = "0b7c1d52-5f0e-4c7e-9d55-3f6f2a1c8e01"
-_RECORDS = {"salesOrders": "sales_orders", "salesInvoices": "sales_invoices"}
+_PARENTS = {"sales_order_lines": "documentId", "customer_payments": "journalId"}
+_POSTED = ("sales_shipments", "item_ledger_entries")
+_CODED = (
+    *("customer_payment_journals", "payment_methods", "shipment_methods"),
+    *("tax_groups", "tax_areas", "locations"),
+)
 _PATH = re.compile(r"(\w+)(?:\((?:\w*id=)?([0-9a-f-]{36})\))?(?:/Microsoft\.NAV\.(\w+))?")
 _NO_ID = "00000000-0000-0000-0000-000000000000"
 _PARTY = {"email": "", "city": "", "website": "", "paymentTermsId": _NO_ID}
@@ -49,6 +54,19 @@ def _documents(lines, date):
     )
 
 
+def _children(parent, amount):
+    return Sample(
+        lambda n: {parent: f"{n + 1:08}{_NO_ID[8:]}", amount: 2.5},
+        key=parent,
+        change={amount: 4.25},
+        count=25,
+    )
+
+
+def _named(key, other):
+    return Sample(lambda n: {key: f"K{n}", other: "Old"}, key=key, change={other: "New"}, count=25)
+
+
 class BusinessCentral(Subscriptions, MicrosoftPeer):
     origins = (_ORIGIN, LOGIN)
     answers = {"tenant": TENANT, "environment": "sandbox", "company": _COMPANY, "client": "app-1"}
@@ -64,11 +82,18 @@ class BusinessCentral(Subscriptions, MicrosoftPeer):
         ),
         "sales_orders": _documents("salesOrderLines", "orderDate"),
         "sales_invoices": _documents("salesInvoiceLines", "invoiceDate"),
+        "sales_credit_memos": _documents("salesCreditMemoLines", "creditMemoDate"),
+        "sales_order_lines": _children("documentId", "quantity"),
+        "customer_payments": _children("journalId", "amount"),
+        "sales_shipments": _named("number", "shipToName"),
+        "item_variants": _named("code", "description"),
+        "item_ledger_entries": _named("documentNumber", "itemNumber"),
+        **dict.fromkeys(_CODED, _named("code", "displayName")),
     }
 
     def insert(self, record, values):
         header = {name: one for name, one in values.items() if not name.endswith("Lines")}
-        return super().insert(record, _BLANK[record] | header)
+        return super().insert(record, _BLANK.get(record, {}) | header)
 
     def touch(self, record, row):
         row["lastModifiedDateTime"] = now()
@@ -76,14 +101,19 @@ class BusinessCentral(Subscriptions, MicrosoftPeer):
 
     async def api(self, request, path):
         match = _PATH.fullmatch(path)
-        if not match or (record := _RECORDS.get(match[1], match[1])) not in self.samples:
+        if not match or (record := re.sub("([A-Z])", r"_\1", match[1]).lower()) not in self.samples:
             raise error(404, "BadRequest_NotFound")
         if request.query.getall("company", []) != [_COMPANY]:
             raise error(400, "Internal_CompanyNotFound")
         values = await request.json() if request.can_read_body else {}
         if None in values.values() or values.keys() & {"lastModifiedDateTime", "inventory"}:
             raise error(400, "BadRequest_InvalidOperation")
+        if record in _POSTED and request.method != "GET":
+            raise error(405, "BadRequest_MethodNotAllowed")
         if not match[2]:
+            named = f"{request.query.get('$filter')} {values}"
+            if _PARENTS.get(record, "") not in named:
+                raise error(400, "Application_DialogException", "name the document or the journal")
             if request.method == "POST":
                 return web.json_response(self.insert(record, values), status=201)
             if re.search(r"\bid g[te] ", request.query.get("$filter", "")):
@@ -104,9 +134,12 @@ class BusinessCentral(Subscriptions, MicrosoftPeer):
         return web.Response(status=204)
 
     def _act(self, record, row, action):
-        if (record, action) == ("sales_invoices", "post"):
-            self.update(record, row, {"status": "Open"})
+        if record in ("sales_invoices", "sales_credit_memos") and action in ("post", "cancel"):
+            self.update(record, row, {"status": "Open" if action == "post" else "Canceled"})
+        elif (record, action) == ("sales_invoices", "makeCorrectiveCreditMemo"):
+            self.insert("sales_credit_memos", {"invoiceId": row["id"], "status": "Draft"})
         elif (record, action) == ("sales_orders", "shipAndInvoice"):
+            self.insert("sales_shipments", {"orderNumber": row.get("number", "")})
             self.insert("sales_invoices", {"orderId": row["id"], "status": "Open"})
         else:
             raise error(404, "BadRequest_NotFound")

@@ -35,9 +35,11 @@ def document(text):
 
 
 class Jira(MockPeer):
-    origins = ("https://demo.atlassian.net",)
+    origins = ("https://demo.atlassian.net", "https://api.atlassian.com")
     answers = {"address": "https://demo.atlassian.net", "email": "bot@example.com"}
     credentials = {"token": "t0ken"}
+    gateway = ""
+    """The path before the API, which a token with scopes needs."""
     samples = {
         "issues": Sample(
             lambda n: {
@@ -90,6 +92,8 @@ class Jira(MockPeer):
     def __init__(self):
         super().__init__()
         self.changed_ms = {}
+        self.unindexed = set()
+        """The IDs of the issues that the search does not show yet."""
         self.insert("projects", {"key": "OPS", "name": "Operations"})
         self.insert("issues", self.samples["issues"].values(-1) | {"key": "OPS-1"})
 
@@ -102,7 +106,9 @@ class Jira(MockPeer):
             row.setdefault("key", f"OPS-{row['id']}")
 
     async def handle(self, request):
-        path = request.path.removeprefix("/rest/api/3/")
+        path = request.path.removeprefix(f"{self.gateway}/rest/api/3/")
+        if path.startswith("/"):
+            raise error(401, "The token is not valid at this address")
         if basic_login(request) != ("bot@example.com", "t0ken"):
             response = self.anonymous(request, path)
             response.headers["X-Seraph-LoginReason"] = "AUTHENTICATED_FAILED"
@@ -164,6 +170,7 @@ class Jira(MockPeer):
             raise error(400, "The query is unbounded or malformed")
         since = int(jql[2] or 0)
         rows = [row for row in rows if jql[1] == "OPS" and self.changed_ms[row["id"]] >= since]
+        rows = [row for row in rows if row["id"] not in self.unindexed]
         start = int(query.get("nextPageToken", "at-0").removeprefix("at-"))
         end = start + min(int(query.get("maxResults", 50)), PAGE_MAX)
         issues = [row if "fields" in query else {"id": row["id"]} for row in rows[start:end]]

@@ -68,6 +68,9 @@ class Microsoft365(Subscriptions, MicrosoftPeer):
     def __init__(self):
         super().__init__()
         self.subscription = {"id": "s1", "expirationDateTime": "2026-03-01T10:00:00Z"}
+        self.late_reads = 0
+        """How often a written user or group is read as it was before the write."""
+        self._former = {}
 
     def new_id(self, record, number):
         return str(number) if record == "list_items" else super().new_id(record, number)
@@ -119,16 +122,23 @@ class Microsoft365(Subscriptions, MicrosoftPeer):
             # Only some properties are returned by default.
             if "$select" not in request.query:
                 raise error(400, "BadRequest", "the mock needs $select")
+            if former := self._former.get(record_id):
+                if (row := former.pop()) is None:
+                    raise error(404, "Request_ResourceNotFound")
+                return selected(request, row)
             if record_id:
                 return selected(request, self.existing(record, record_id))
             return self.page(request, self.tables[record])
         values = await request.json()
         if request.method == "PATCH":
-            self.update(record, self.existing(record, record_id), values)
+            row = self.existing(record, record_id)
+            self._former[record_id] = [dict(row)] * self.late_reads
+            self.update(record, row, values)
             return web.Response(status=204)
         if missing := _REQUIRED[record] - values.keys():
             raise error(400, "Request_BadRequest", f"missing: {missing}")
         row = self.insert(record, values)
+        self._former[row["id"]] = [None] * self.late_reads
         return web.json_response({name: row[name] for name in ("id", "displayName")}, status=201)
 
 

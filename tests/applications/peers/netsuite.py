@@ -23,11 +23,42 @@ RECORDS = {
     "salesorder": "sales_orders",
     "invoice": "invoices",
     "purchaseorder": "purchase_orders",
+    "itemfulfillment": "item_fulfillments",
+    "customerpayment": "customer_payments",
+    "creditmemo": "credit_memos",
+    "customerrefund": "customer_refunds",
+    "inventoryitem": "inventory_items",
+    "location": "locations",
+    "salestaxitem": "tax_codes",
 }
-TYPES = {"sales_orders": "SalesOrd", "invoices": "CustInvc", "purchase_orders": "PurchOrd"}
-COMMON = ("id", "externalid", "lastmodifieddate")
-PARTY = (*COMMON, "entityid", "companyname", "email", "phone", "isinactive")
-TRANSACTION = (*COMMON, "type", "tranid", "trandate", "entity", "memo")
+TYPES = {
+    "sales_orders": "SalesOrd",
+    "invoices": "CustInvc",
+    "purchase_orders": "PurchOrd",
+    "item_fulfillments": "ItemShip",
+    "customer_payments": "CustPymt",
+    "credit_memos": "CustCred",
+    "customer_refunds": "CustRfnd",
+}
+TRANSFORMS = ("salesorder/itemfulfillment", "salesorder/invoice", "invoice/creditmemo")
+COMMON = "id INTEGER, externalid, lastmodifieddate"
+PARTY = f"{COMMON}, entityid, companyname, email, phone, isinactive"
+TRANSACTION = f"{COMMON}, type, tranid, trandate, entity, memo, status, foreigntotal"
+TABLES = {
+    "customers": ("customer", PARTY),
+    "vendors": ("vendor", PARTY),
+    "inventory_items": (
+        "item",
+        f"{COMMON}, itemtype, itemid, displayname, upccode, parent, isinactive",
+    ),
+    "locations": ("location", "id INTEGER, name, isinactive"),
+    "tax_codes": ("salestaxitem", "id INTEGER, name, description, isinactive"),
+    "stock_levels": (
+        "aggregateitemlocation",
+        "item INTEGER, location, quantityavailable, quantityonhand",
+    ),
+    **dict.fromkeys(TYPES, ('"transaction"', TRANSACTION)),
+}
 
 
 @cache
@@ -50,6 +81,36 @@ def column(value):
     return value["id"] if isinstance(value, dict) else value
 
 
+def columns_of(record, row):
+    values = {name.lower(): one for name, one in row.items()}
+    sign = -1 if record in ("credit_memos", "customer_refunds", "purchase_orders") else 1
+    return values | {
+        "type": TYPES.get(record),
+        "itemtype": "InvtPart",
+        "item": row["id"],
+        "entity": row.get("entity") or row.get("customer"),
+        "status": row.get("status", {}).get("refName"),
+        "foreigntotal": sign * row["total"] if "total" in row else None,
+    }
+
+
+def text_of(value):
+    """Spell a value as SuiteQL does, which leaves out the zero before a point."""
+    return re.sub(r"^(-?)0\.", r"\1.", str(value)) if isinstance(value, float) else str(value)
+
+
+def named(key, other, old="Old", new="New", **params):
+    return Sample(
+        lambda n: {key: f"K-{n}", other: old}, key=key, change={other: new}, count=25, params=params
+    )
+
+
+PAYMENTS = Sample(
+    lambda n: {"externalId": f"P-{n}", "customer": {"id": "7"}, "memo": "Old"},
+    key="externalId",
+    change={"memo": "New"},
+    count=25,
+)
 PARTIES = Sample(
     lambda n: {"externalId": f"O'N-{n}", "companyName": f"Company {n}", "email": "old@example.com"},
     key="externalId",
@@ -73,7 +134,15 @@ TRANSACTIONS = Sample(
 class NetSuite(MockPeer):
     origins = ("https://123456-sb1.suitetalk.api.netsuite.com",)
     answers = {"account": "123456-sb1", "client": "app-1", "certificate": "cert-1"}
-    samples = {"customers": PARTIES, "vendors": PARTIES} | dict.fromkeys(TYPES, TRANSACTIONS)
+    samples = {
+        **dict.fromkeys(("customers", "vendors"), PARTIES),
+        **dict.fromkeys(TYPES, TRANSACTIONS),
+        **dict.fromkeys(("customer_payments", "customer_refunds"), PAYMENTS),
+        "inventory_items": named("itemId", "displayName"),
+        "locations": named("name", "isInactive", old=False, new=True),
+        "tax_codes": named("name", "description"),
+        "stock_levels": named("itemId", "quantityAvailable", -0.5, 7.25, location="1"),
+    }
     results_max = 100_000
 
     def __init__(self):
@@ -89,7 +158,9 @@ class NetSuite(MockPeer):
 
     def touch(self, record, row):
         row["lastModifiedDate"] = now()
-        if record not in TYPES:
+        if record == "stock_levels":
+            row.setdefault("location", "1")
+        elif record not in TYPES:
             row.setdefault("isInactive", False)
 
     async def handle(self, request):
@@ -103,8 +174,15 @@ class NetSuite(MockPeer):
             return self.query(request, await request.json())
         name, _, record_id = request.path.removeprefix("/services/rest/record/v1/").partition("/")
         record = RECORDS[name.lower()]
+        record_id, _, target = record_id.partition("/!transform/")
         row = self.find(record, record_id)
         values = await request.json() if request.can_read_body else {}
+        if target and row:
+            assert f"{name}/{target}".lower() in TRANSFORMS
+            values = {"createdFrom": {"id": row["id"]}, "entity": row["entity"], **values}
+            name, record, record_id, row = target, RECORDS[target.lower()], "", None
+        elif (request.method, record) == ("POST", "item_fulfillments"):
+            raise error(400, "A fulfillment is created from its order")
         if request.method == "PUT":
             values["externalId"] = key = record_id.removeprefix("eid:")
             row = next((one for one in self.tables[record] if one.get("externalId") == key), None)
@@ -144,14 +222,14 @@ class NetSuite(MockPeer):
         limit = min(limit, PAGE_MAX)
         if offset % limit:
             raise error(400, "The offset must be divisible by the limit")
-        text = re.sub(r"\btransaction\b", '"transaction"', body["q"])
+        text = re.sub(r"\btransaction\b", '"transaction"', body["q"]).replace("BUILTIN.", "")
         with closing(self.database()) as database:
             try:
                 rows = database.execute(text, body.get("params", ())).fetchmany(self.results_max)
             except sqlite3.Error as problem:
                 raise error(400, str(problem)) from None
         items = [
-            {"links": []} | {k.lower(): str(v) for k, v in dict(row).items() if v is not None}
+            {"links": []} | {k.lower(): text_of(v) for k, v in dict(row).items() if v is not None}
             for row in rows[offset : offset + limit]
         ]
         has_more = offset + limit < len(rows)
@@ -164,15 +242,20 @@ class NetSuite(MockPeer):
         database = sqlite3.connect(":memory:")
         database.row_factory = sqlite3.Row
         for function in ("TO_CHAR", "TO_DATE"):
-            database.create_function(function, 2, lambda value, _form: value and value[:10])
-        for name, record in RECORDS.items():
-            table, columns = ('"transaction"', TRANSACTION) if record in TYPES else (name, PARTY)
-            definitions = ", ".join(columns).replace("id", "id INTEGER", 1)
+            database.create_function(
+                function, 2, lambda value, form: value if "HH24" in form else value and value[:10]
+            )
+        database.create_function("SYS_EXTRACT_UTC", 1, lambda value: value)
+        database.create_function("DF", 1, lambda status: status and f"Transaction : {status}")
+        for record, (table, definitions) in TABLES.items():
             database.execute(f"CREATE TABLE IF NOT EXISTS {table} ({definitions})")
+            columns = definitions.replace(" INTEGER", "").split(", ")
             for row in reversed(self.tables[record]):
-                values = {k.lower(): v for k, v in row.items()} | {"type": TYPES.get(record)}
+                values = columns_of(record, row)
                 statement = f"INSERT INTO {table} VALUES ({', '.join('?' * len(columns))})"
                 database.execute(statement, [column(values.get(one)) for one in columns])
+        for row in self.tables["stock_levels"]:
+            database.execute("INSERT INTO item (id, itemid) VALUES (:id, :itemId)", row)
         return database
 
 

@@ -14,9 +14,11 @@ from tests.applications.peer import Delivery, Sample
 
 PAGE_MAX = 10  # Smaller than the vendor's, to keep the tests short.
 NAME_LISTS = ("customers", "vendors", "items")
+INACTIVE = " (deleted)"
 REQUIRED = {"items": "Name", "invoices": "Line", "bills": "VendorRef", "payments": "TotalAmt"}
 LINES = [{"Amount": 12.5, "DetailType": "SalesItemLineDetail"}]
-CONDITION = r"([\w.]+) (?:IN \(true, ?false\)|(=|>=|>) '((?:[^'\\]|\\.)*)')"
+TEXT = r"'((?:[^'\\]|\\.)*)'"
+CONDITION = rf"([\w.]+) (?:IN \(true, ?false\)|(=|>=|>) {TEXT}|IN \({TEXT}, {TEXT}\))"
 STATEMENT = re.compile(
     rf"SELECT \* FROM (?P<entity>\w+)(?: WHERE (?P<where>{CONDITION}(?: AND {CONDITION})*))?"
     r"(?: ORDERBY (?P<order>MetaData\.CreateTime))?"
@@ -93,12 +95,22 @@ class QuickBooks(MockPeer):
         row["SyncToken"] = str(int(row.get("SyncToken", -1)) + 1)
         row["MetaData"] = {"CreateTime": now(), **row.get("MetaData", {}), "LastUpdatedTime": now()}
         if record in NAME_LISTS:
-            row.setdefault("Active", True)
+            name = "Name" if record == "items" else "DisplayName"
+            if not (row.setdefault("Active", True) or row[name].endswith(INACTIVE)):
+                row[name] += INACTIVE
 
     async def seed(self, record, values):
         await super().seed(record, values)
-        if record in NAME_LISTS:
-            self.tables[record][-1]["Active"] = False
+        if record in NAME_LISTS and len(values) > 1:
+            self.update(record, self.tables[record][-1], {"Active": False})
+
+    async def stored(self, record):
+        """Return the records under the names that their users know."""
+        rows = await super().stored(record)
+        for row in rows:
+            for name in row.keys() & {"Name", "DisplayName"}:
+                row[name] = row[name] and row[name].removesuffix(INACTIVE)
+        return rows
 
     async def handle(self, request):
         if request.path == "/oauth2/v1/tokens/bearer":
@@ -132,6 +144,8 @@ class QuickBooks(MockPeer):
         if operation == "delete":
             self.tables[record].remove(row)
             return {"Id": row["Id"], "status": "Deleted"}
+        if row.get("Active") is False and not values.get("Active"):
+            raise fault("6000", "An inactive record cannot be changed")
         if not values.pop("sparse", False):
             for name in row.keys() - {"SyncToken"}:
                 del row[name]
@@ -142,16 +156,16 @@ class QuickBooks(MockPeer):
             raise fault("4000", "Error parsing query")
         rows = self.tables[f"{statement['entity'].lower()}s"]
         conditions = re.findall(CONDITION, statement["where"] or "")
-        if "Active" not in [name for name, _, _ in conditions]:
+        if "Active" not in [name for name, *_ in conditions]:
             rows = [row for row in rows if row.get("Active", True)]
-        for name, operator, literal in conditions:
-            value = re.sub(r"\\(.)", r"\1", literal)
+        for name, _, *literals in conditions:
+            values = [re.sub(r"\\(.)", r"\1", one) for one in literals if one]
             if name == "MetaData.LastUpdatedTime":
-                rows = [row for row in rows if row["MetaData"]["LastUpdatedTime"] >= value]
+                rows = [row for row in rows if row["MetaData"]["LastUpdatedTime"] >= values[0]]
             elif name not in FILTERS[statement["entity"]]:
                 raise fault("4001", f"Invalid query: {name} is not queryable")
-            elif operator:
-                rows = [row for row in rows if row.get(name, "").lower() == value.lower()]
+            elif values:
+                rows = [x for x in rows if x.get(name, "").lower() in map(str.lower, values)]
         if not statement["order"]:
             rows = sorted(rows, key=lambda row: row["MetaData"]["LastUpdatedTime"], reverse=True)
         start = int(statement["start"])

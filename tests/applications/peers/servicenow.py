@@ -56,6 +56,8 @@ class ServiceNow(MockPeer):
         super().__init__()
         self.hidden = [{"sys_id": f"{1002:031x}", "sys_updated_on": "9999"}]
         """Rows that every table has, and that the user may not read."""
+        self.cancelled_pages = 0
+        """The number of further pages that exceed the time limit after their first row."""
 
     def new_id(self, record, number):
         return f"{number:031x}0"
@@ -108,7 +110,15 @@ class ServiceNow(MockPeer):
             following = request.rel_url.update_query(sysparm_offset=end)
             headers["Link"] = f'<{self.url}{following}>;rel="next"'
         result = [self.shown(row, request) for row in rows[start:end] if row not in self.hidden]
-        return web.json_response({"result": result}, headers=headers)
+        body = {"result": result}
+        if self.cancelled_pages and len(result) > 1:
+            self.cancelled_pages -= 1
+            body = {
+                "result": [result[0], ""],
+                "error": {"message": "Too slow"},
+                "status": "failure",
+            }
+        return web.json_response(body, headers=headers)
 
 
 PEER = ServiceNow

@@ -1,5 +1,6 @@
 """Shopify's GraphQL Admin API 2026-10, for requests without fragments."""
 
+import json
 import re
 from datetime import UTC, datetime, timedelta
 from typing import Any
@@ -22,6 +23,7 @@ _TYPES = {
     "customer": "customers",
     "order": "orders",
     "location": "locations",
+    "inventoryLevel": "stock_levels",
 }
 _INPUTS = {"productCreate": "product", "productUpdate": "product", "orderCreate": "order"}
 _CLOSED: dict[str, Record] = {
@@ -29,7 +31,16 @@ _CLOSED: dict[str, Record] = {
     "orders": {"closed": True},
     "locations": {"isActive": False},
 }
+_DIRECTIVE = " @idempotent(key: $key)"
 _TOKEN = re.compile(r"\([^)]*\)|\w+:?|[{}]")
+_PARTS = {
+    "refund": "refunds",
+    "fulfillment": "fulfillments",
+    "fulfillmentOrder": "fulfillmentOrders",
+}
+_ORDER_UPDATES = {"id", "email", "phone", "note", "poNumber", "tags", "shippingAddress"}
+_KEYED = ("refundCreate", "inventorySetQuantities")
+LOCATION = "gid://shopify/Location/1"
 PRODUCT = "gid://shopify/Product/7"
 
 
@@ -69,8 +80,17 @@ def _page(rows: list[Record], arguments: Record) -> Record:
     return {"nodes": rows[start : start + size], "pageInfo": info}
 
 
-def _refused(message: str) -> Record:
-    return {"userErrors": [{"field": None, "message": message}]}
+def _refused(message: str, code: str = "INVALID") -> Record:
+    return {"userErrors": [{"field": None, "message": message, "code": code}]}
+
+
+def _level(row: Record) -> Record:
+    return {
+        "id": row["id"],
+        "item": {"id": row["inventoryItemId"], "sku": row["sku"]},
+        "location": {"id": LOCATION},
+        "quantities": [{"name": x, "quantity": row["available"]} for x in ("available", "on_hand")],
+    }
 
 
 class Shopify(MockPeer):
@@ -85,7 +105,12 @@ class Shopify(MockPeer):
             count=205,
         ),
         "variants": Sample(
-            lambda n: {"barcode": f"400{n}", "price": "19.90", "inventoryItem": {"sku": f"L-{n}"}},
+            lambda n: {
+                "barcode": f"400{n}",
+                "price": "19.90",
+                "inventoryItem": {"sku": f"L-{n}"},
+                "product": {"id": PRODUCT},
+            },
             key="inventoryItem.sku",
             change={"price": "24.50"},
             count=205,
@@ -107,6 +132,13 @@ class Shopify(MockPeer):
             count=105,
             create_only=["lineItems"],
         ),
+        "stock_levels": Sample(
+            lambda n: {"sku": f"L-{n}", "available": 5},
+            key="sku",
+            change={"available": 3},
+            count=205,
+            params={"location": LOCATION},
+        ),
         "locations": Sample(
             lambda n: {"name": f"Depot {n}", "address": {"city": "Oslo"}},
             key="name",
@@ -121,6 +153,7 @@ class Shopify(MockPeer):
     def __init__(self) -> None:
         super().__init__()
         self._oauth = TokenEndpoint("app-1", "s3cret")
+        self._results: dict[str, Record] = {}
 
     def new_id(self, record: str, number: int) -> str:
         name = next(name for name, table in _TYPES.items() if table == record)
@@ -130,6 +163,8 @@ class Shopify(MockPeer):
         row["updatedAt"] = now()
         if record == "variants":
             row["product"] = {"id": PRODUCT}
+        if record == "stock_levels":
+            row.setdefault("inventoryItemId", row["id"].replace("Level", "Item"))
         if record == "products":
             row.setdefault("status", "ACTIVE")
 
@@ -148,10 +183,17 @@ class Shopify(MockPeer):
             self.throttled -= 1
             return {"errors": [{"message": "Throttled", "extensions": {"code": "THROTTLED"}}]}
         sent = await request.json()
-        tokens = _TOKEN.findall(sent["query"])
+        tokens = _TOKEN.findall(sent["query"].replace(_DIRECTIVE, ""))
         fields = _parse(tokens[tokens.index("{") + 1 :], sent.get("variables", {}))
         resolve = self._mutate if tokens[0] == "mutation" else self._read
-        roots = {name: resolve(name, arguments) for name, arguments, _ in fields.values()}
+        key = sent["variables"].get("key") if _DIRECTIVE in sent["query"] else None
+        if not key and any(name in _KEYED for name, _, _ in fields.values()):
+            return {"errors": [{"message": "This mutation needs an idempotency key"}]}
+        roots = self._results.get(key) or {
+            name: resolve(name, arguments) for name, arguments, _ in fields.values()
+        }
+        if key:
+            self._results[key] = roots
         return {"data": _select(roots, fields)}
 
     def _visible(self, record: str) -> list[Record]:
@@ -163,9 +205,14 @@ class Shopify(MockPeer):
     def _read(self, name: str, arguments: Record) -> Any:
         if name == "shop":
             return {"name": "Demo"}
-        if name in _TYPES:
-            rows = self._visible(_TYPES[name])
+        if (name, arguments.get("id")) == ("location", LOCATION):
+            return {"inventoryLevels": list(map(_level, self.tables["stock_levels"]))}
+        if name in _PARTS:
+            rows = [x for order in self.tables["orders"] for x in order.get(_PARTS[name], ())]
             return next((row for row in rows if row["id"] == arguments["id"]), None)
+        if name in _TYPES:
+            row = next((x for x in self._visible(_TYPES[name]) if x["id"] == arguments["id"]), None)
+            return _level(row) if row and name == "inventoryLevel" else row
         if name == "currentAppInstallation":
             return {"accessScopes": [{"handle": one} for one in self.scopes]}
         if name.endswith("Count"):
@@ -180,16 +227,90 @@ class Shopify(MockPeer):
             rows = [row for row in rows if row.get("isActive", True)]
         if since := re.search(r"updated_at:>=?'([^']+)'", search):
             rows = [row for row in rows if row["updatedAt"] >= since[1]]
+        if term := re.fullmatch(r'(sku|email):(".*")', search):
+            # A search also finds longer values.
+            field, start = term[1], json.loads(term[2])
+            rows = [
+                x for x in rows if (x.get("inventoryItem", x).get(field) or "").startswith(start)
+            ]
         return rows
 
+    def _set_stock(self, sent: Record) -> Record:
+        (one,) = sent["quantities"]
+        rows = (x for x in self.tables["stock_levels"] if one["locationId"] == LOCATION)
+        if not (
+            row := next((x for x in rows if x["inventoryItemId"] == one["inventoryItemId"]), None)
+        ):
+            return _refused("The location does not stock the item")
+        if one["changeFromQuantity"] not in (None, row["available"]):
+            return _refused("The quantity has changed", "CHANGE_FROM_QUANTITY_STALE")
+        self.update("stock_levels", row, {sent["name"]: one["quantity"]})
+        return {"userErrors": []}
+
+    def _fulfill(self, sent: Record) -> Record:
+        (part,) = sent["lineItemsByFulfillmentOrder"]
+        wanted = self._read("fulfillmentOrder", {"id": part["fulfillmentOrderId"]})
+        order = next(x for x in self.tables["orders"] if wanted in x.get("fulfillmentOrders", ()))
+        remaining = {line["id"]: line["remainingQuantity"] for line in wanted["lineItems"]}
+        shipped = {x["id"]: x["quantity"] for x in part.get("fulfillmentOrderLineItems") or ()}
+        lines = []
+        for line in wanted["lineItems"]:
+            if quantity := (shipped or remaining).get(line["id"]):
+                line["remainingQuantity"] -= quantity
+                lines.append({"quantity": quantity, "lineItem": {"sku": line["sku"]}})
+        new = {
+            "id": f"gid://shopify/Fulfillment/{next(self._numbers)}",
+            "fulfillmentLineItems": lines,
+        }
+        order.setdefault("fulfillments", []).append(
+            new | {"trackingInfo": [sent.get("trackingInfo")]}
+        )
+        return {"fulfillment": order["fulfillments"][-1], "userErrors": []}
+
+    def _settle(self, name: str, sent: Record) -> Record:
+        if (order := self.find("orders", sent.get("orderId") or sent["id"])) is None:
+            return _refused("The order does not exist") | {
+                "orderCancelUserErrors": [{"message": "No"}]
+            }
+        if name == "orderCancel":
+            self.update("orders", order, {"cancelledAt": now(), "cancelReason": sent["reason"]})
+            return {
+                "job": {"id": "gid://shopify/Job/1", "done": False},
+                "orderCancelUserErrors": [],
+            }
+        if name == "orderMarkAsPaid":
+            paid = self.update("orders", order, {"displayFinancialStatus": "PAID"})
+            return {"order": paid, "userErrors": []}
+        for one in sent["transactions"]:
+            assert (one["orderId"], one["kind"]) == (order["id"], "REFUND")
+            money = {"shopMoney": {"amount": str(one["amount"])}}
+            order.setdefault("transactions", []).append({"kind": "REFUND", "amountSet": money})
+        refund = {"id": f"gid://shopify/Refund/{next(self._numbers)}", "refundShippingLines": []}
+        order.setdefault("refunds", []).append(
+            refund | {"refundLineItems": sent.get("refundLineItems", [])}
+        )
+        return {"refund": refund, "userErrors": []}
+
     def _mutate(self, name: str, arguments: Record) -> Record:
-        if name == "productVariantsBulkUpdate":
+        if name == "inventorySetQuantities":
+            return self._set_stock(arguments["input"])
+        if name == "fulfillmentCreate":
+            return self._fulfill(arguments["fulfillment"])
+        if name in ("refundCreate", "orderMarkAsPaid", "orderCancel"):
+            return self._settle(name, arguments.get("input", arguments))
+        if name.startswith("productVariantsBulk"):
             (values,) = arguments["variants"]
+            assert "product" not in values
+            if name.endswith("Create") and arguments["productId"] == PRODUCT:
+                return {"productVariants": [self.insert("variants", values)], "userErrors": []}
             if arguments["productId"] != PRODUCT or not (
-                row := self.find("variants", values["id"])
+                row := self.find("variants", values.get("id"))
             ):
                 return _refused("The variant does not exist")
             return {"productVariants": [self.update("variants", row, values)], "userErrors": []}
+        return self._write(name, arguments)
+
+    def _write(self, name: str, arguments: Record) -> Record:
         kind, action = name[:-6], name[-6:]
         record, values = _TYPES[kind], arguments[_INPUTS.get(name, "input")]
         if action == "Create":
@@ -201,6 +322,10 @@ class Shopify(MockPeer):
         if action == "Delete":
             self.tables[record].remove(row)
             return {f"deleted{kind.title()}Id": row["id"], "userErrors": []}
+        if kind == "order" and (unknown := values.keys() - _ORDER_UPDATES):
+            raise Refusal(200, {"errors": [{"message": f"OrderInput has no {min(unknown)}"}]})
+        if "shippingAddress" in values:
+            row.pop("shippingAddress", None)
         return {kind: self.update(record, row, values), "userErrors": []}
 
     def delivery(self, webhook: str, secret: str, url: str) -> Delivery:

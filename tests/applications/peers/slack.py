@@ -94,7 +94,12 @@ class Slack(MockPeer):
                     for row in self.tables["messages"][::-1]
                     if ends[0] < row["ts"] < ends[1] or (row["ts"] in ends and "inclusive" in sent)
                 ]
-                return self._page("messages", rows, sent)
+                return self._page("messages", [x for x in rows if "thread_ts" not in x], sent)
+            case "conversations.replies":
+                self._check_channel(sent)
+                first = self._row("messages", sent.get("ts"), "thread_not_found")
+                replies = [x for x in self.tables["messages"] if x.get("thread_ts") == first["ts"]]
+                return self._page("messages", [first, *replies], sent)
             case "usergroups.list":
                 has_all = sent.get("include_disabled") in ("1", "true")
                 rows = self.tables["usergroups"]
@@ -125,14 +130,14 @@ class Slack(MockPeer):
                 return {"usergroup": self.update("usergroups", row, values)}
             case "chat.postMessage":
                 self._check_channel(sent)
-                row = self.insert("messages", only("text", "thread_ts"))
+                row = self.insert("messages", only("text", "thread_ts", "blocks"))
                 if self.fails_after_posting:
                     raise _error("fatal_error")
                 return {"channel": CHANNEL, "ts": row["ts"], "message": row}
             case "chat.update":
                 self._check_channel(sent)
                 row = self._row("messages", sent.get("ts"), "message_not_found")
-                self.update("messages", row, only("text"))
+                self.update("messages", row, {"blocks": []} | only("text", "blocks"))
                 return {"channel": CHANNEL, "ts": row["ts"], "message": {"text": row["text"]}}
         raise _error("unknown_method")
 

@@ -177,6 +177,9 @@ class Xero(MockPeer):
                 line["UnitAmount"] = round(line["UnitAmount"], 2)
             for details in filter(None, [values.get("SalesDetails")]):
                 details["UnitPrice"] = round(details["UnitPrice"], 2)
+        if record == "items" and "Code" not in values:
+            raise refuse("The item's code is missing")
+        values = {k: one for k, one in values.items() if k not in ("IsCustomer", "IsSupplier")}
         if row:
             return self.update(record, row, values)
         if REQUIRED.get(record, "Type") in values:

@@ -1,4 +1,4 @@
-"""Zendesk's Support API. Its export of tickets lacks the last minute."""
+"""Zendesk's Support API. Its exports lack the last minute."""
 
 import re
 import time
@@ -17,7 +17,9 @@ from tests.applications.mock_peer import (
 )
 from tests.applications.peer import Delivery, Record, Sample
 
-_ROUTE = re.compile(r"/api/v2/(tickets|users|organizations|groups)(?:/(\d+)(/comments)?)?")
+_ROUTE = re.compile(
+    r"/api/v2/(tickets|users|organizations|groups)(?:/(\d+)(/comments|/identities)?)?"
+)
 _BLANK: dict[str, Record] = {
     "tickets": {"status": "new", "priority": None, "external_id": None, "tags": []},
     "users": {"active": True, "role": "end-user", "suspended": False, "phone": None},
@@ -72,6 +74,8 @@ class Zendesk(MockPeer):
         self.is_patient = True
         """Whether the lag passes before each request, as the shared suite expects."""
         self.loses_response = False
+        self.emailed: list[str] = []
+        self.further_addresses: list[str] = []
         self._oauth = TokenEndpoint("molecule", "s3cret")
         self._changed_s: dict[int, float] = {}
 
@@ -103,13 +107,15 @@ class Zendesk(MockPeer):
             return await self._grant(request)
         if not self._oauth.accepts(request):
             raise Refusal(401, {"error": "invalid_token"})
-        if request.path == "/api/v2/incremental/tickets/cursor":
-            return self._export(request)
+        if export := re.fullmatch(r"/api/v2/incremental/(tickets|users)/cursor", request.path):
+            return self._export(export[1], request)
         if not (route := _ROUTE.fullmatch(request.path)):
             raise Refusal(404, {"error": "InvalidEndpoint"})
-        record, record_id, comments = route.groups()
+        record, record_id, part = route.groups()
         single = record.removesuffix("s")
-        if comments:
+        if part == "/identities":
+            return self._add_address(self.find(record, record_id), await request.json())
+        if part:
             return self._page("comments", self.tables[f"comments/{record_id}"], request)
         if record_id is None and request.method == "GET":
             rows = [row for row in self.tables[record] if row.get("active", True)]
@@ -122,6 +128,8 @@ class Zendesk(MockPeer):
             values = (await request.json())[single]
             if not values.get("comment" if record == "tickets" else "name"):
                 raise Refusal(422, {"error": "RecordInvalid"})
+            if not values.pop("skip_verify_email", False) and values.get("email"):
+                self.emailed.append(values["email"])
             created = {single: self.insert(record, values)}
             if self.loses_response:
                 self.loses_response = False
@@ -130,12 +138,26 @@ class Zendesk(MockPeer):
         if (row := self.find(record, record_id)) is None:
             raise Refusal(404, {"error": "RecordNotFound"})
         if request.method == "PUT":
-            self.update(record, row, (await request.json())[single])
+            values = (await request.json())[single]
+            if row.get("email") and "email" in values:
+                self.further_addresses.append(values.pop("email"))
+            self.update(record, row, values)
         elif request.method == "DELETE":
             return self._delete(record, row)
         elif request.method != "GET":
             raise Refusal(404, {"error": "InvalidEndpoint"})
         return {single: row}
+
+    def _add_address(self, user: Any, sent: Record) -> web.Response:
+        identity = sent["identity"]
+        if identity["value"] in (None, user.get("email"), *self.further_addresses):
+            raise Refusal(422, {"error": "RecordInvalid"})
+        if not identity.get("skip_verify_email"):
+            self.emailed.append(identity["value"])
+        self.further_addresses.append(user["email"] if identity["primary"] else identity["value"])
+        if identity["primary"]:
+            self.update("users", user, {"email": identity["value"]})
+        return web.json_response({"identity": {"id": next(self._numbers), **identity}}, status=201)
 
     async def _grant(self, request: web.BaseRequest) -> web.Response:
         sent = await request.json() if request.content_type == "application/json" else {}
@@ -159,18 +181,18 @@ class Zendesk(MockPeer):
         cursor = str(rows[:size][-1]["id"]) if rows else None
         return {name: rows[:size], "meta": {"has_more": len(rows) > size, "after_cursor": cursor}}
 
-    def _export(self, request: web.BaseRequest) -> Record:
+    def _export(self, record: str, request: web.BaseRequest) -> Record:
         after = float(request.query.get("cursor") or request.query["start_time"])
         if "cursor" not in request.query and after > self.now_s - _LAG_S:
             raise Refusal(422, {"error": "StartTimeTooRecent"})
-        rows = self.tables["tickets"]
+        rows = self.tables[record]
         if request.query.get("exclude_deleted") != "true":
-            rows = rows + self.tables["deleted/tickets"]
+            rows = rows + self.tables[f"deleted/{record}"]
         rows = [row for row in rows if after < self._changed_s[row["id"]] <= self.now_s - _LAG_S]
         rows.sort(key=lambda row: self._changed_s[row["id"]])
         cursor = self._changed_s[rows[:_PAGE_SIZE][-1]["id"]] if rows else after
         return {
-            "tickets": rows[:_PAGE_SIZE],
+            record: rows[:_PAGE_SIZE],
             "after_cursor": str(cursor),
             "after_url": f"{self.url}{request.path}?cursor={cursor}",
             "end_of_stream": len(rows) <= _PAGE_SIZE,
