@@ -51,7 +51,7 @@ def test_a_verdict_is_that_of_the_best_node_without_its_details():
     [
         ({}, {}, "prod", [True]),
         ({"allow_control": False}, {}, "prod", [False]),
-        ({}, {promotion_rules.RULES.name: ("prod", b"{}")}, "prod", [False]),
+        ({}, {promotion_rules.RULES.name: ("prod", b'{"approval": true}')}, "prod", [False]),
         ({"environments": ("test",)}, {}, "prod", []),
         ({}, {site_attachment_records.MANAGED.name: ("test", b'"e1"')}, "prod", []),
         ({}, {}, "payroll", []),
