@@ -102,6 +102,8 @@ defaults:
       load: ""
       context: {active_test: false}
   find:
+    # Odoo never shortens a page, which saves the requests that would confirm the end of a search.
+    more: $count($) >= 500
     body:
       domain: '${$reduce($keys(match), function($terms, $name) { $append($terms, [[$name, "=", $lookup(match, $name)]]) }, params.domain)}'
       fields: "${params.fields}"
@@ -126,6 +128,12 @@ records:
     describe: {type: res.partner}
     list: {path: /res.partner/search_read}
     item: /res.partner/search_read
+    # An email address names the same contact in any case.
+    find:
+      body:
+        domain: >-
+          ${$reduce($keys(match), function($terms, $name) { $append($terms,
+          [[$name, $name = "email" and $type(match.email) = "string" ? "=ilike" : "=", $lookup(match, $name)]]) }, params.domain)}
     create: {path: /res.partner/create}
     update: {path: /res.partner/write}
     delete: {path: /res.partner/unlink}
@@ -143,10 +151,10 @@ records:
       street2: string
       zip: string
       city: string
-      state_id: {type: integer, description: An ID from `states`.}
-      country_id: {type: integer, description: An ID from `countries`.}
+      state_id: {type: integer, refers_to: states, description: An ID from `states`.}
+      country_id: {type: integer, refers_to: countries, description: An ID from `countries`.}
       vat: string
-      parent_id: integer
+      parent_id: {type: integer, refers_to: contacts}
       type: {type: string, description: "`contact`, or `invoice` or `delivery` for a further address of `parent_id`."}
       is_company: boolean
       active: boolean
@@ -176,7 +184,7 @@ records:
       categ_id: integer
       product_tmpl_id: {type: integer, read_only: true, description: An ID from `product_templates`.}
       product_template_attribute_value_ids: {type: array, read_only: true, description: "The variant's size, color and so on, as IDs of the model `product.template.attribute.value`."}
-      taxes_id: {type: array, description: IDs from `taxes`. New lines get these taxes.}
+      taxes_id: {type: array, refers_to: taxes, description: IDs from `taxes`. New lines get these taxes.}
       is_storable: {type: boolean, description: Whether Odoo counts the product's stock.}
       qty_available: {type: decimal, read_only: true, description: The quantity on hand.}
       free_qty: {type: decimal, read_only: true, description: The quantity on hand that no delivery has reserved.}
@@ -207,7 +215,7 @@ records:
       product_variant_id: {type: integer, read_only: true, description: The first variant's ID in `products`.}
       product_variant_ids: {type: array, read_only: true, description: IDs from `products`.}
       attribute_line_ids: {type: array, description: "Lines with an `attribute_id` and its `value_ids`. Odoo creates a variant for each combination."}
-      taxes_id: {type: array, description: IDs from `taxes`.}
+      taxes_id: {type: array, refers_to: taxes, description: IDs from `taxes`.}
       is_storable: boolean
       active: boolean
       write_date: {type: timestamptz, utc_as: sql, read_only: true}
@@ -226,9 +234,9 @@ records:
     fields:
       id: {type: integer, read_only: true}
       name: string
-      partner_id: {type: integer, required: true, description: "An ID from `contacts`, not a user's ID."}
-      partner_invoice_id: {type: integer, description: The billing address in `contacts`.}
-      partner_shipping_id: {type: integer, description: The delivery address in `contacts`.}
+      partner_id: {type: integer, refers_to: contacts, required: true, description: "An ID from `contacts`, not a user's ID."}
+      partner_invoice_id: {type: integer, refers_to: contacts, description: The billing address in `contacts`.}
+      partner_shipping_id: {type: integer, refers_to: contacts, description: The delivery address in `contacts`.}
       client_order_ref: string
       origin: string
       state: {type: string, read_only: true}
@@ -262,14 +270,14 @@ records:
           price_total, qty_invoiced, write_date]
     fields:
       id: {type: integer, read_only: true}
-      order_id: {type: integer, required: true}
+      order_id: {type: integer, refers_to: sales_orders, required: true}
       sequence: integer
-      product_id: {type: integer, description: An ID from `products`.}
+      product_id: {type: integer, refers_to: products, description: An ID from `products`.}
       name: {type: string, description: The line's text.}
       product_uom_qty: decimal
       price_unit: decimal
       discount: {type: decimal, description: A percentage.}
-      tax_ids: {type: array, description: IDs from `taxes`.}
+      tax_ids: {type: array, refers_to: taxes, description: IDs from `taxes`.}
       price_subtotal: {type: decimal, read_only: true}
       price_total: {type: decimal, read_only: true}
       qty_delivered: {type: decimal, read_only: true}
@@ -293,7 +301,7 @@ records:
       name: {type: string, read_only: true}
       origin: {type: string, description: The number of the sales order.}
       sale_id: {type: integer, read_only: true, description: An ID from `sales_orders`.}
-      partner_id: {type: integer, description: An ID from `contacts`.}
+      partner_id: {type: integer, refers_to: contacts, description: An ID from `contacts`.}
       picking_type_id: {type: integer, required: true, description: An ID of the model `stock.picking.type`.}
       state: {type: string, read_only: true, description: "For example, `assigned`, `done` or `cancel`."}
       scheduled_date: {type: timestamptz, utc_as: sql}
@@ -339,14 +347,14 @@ records:
       ref: string
       move_type: {type: string, required: true, description: "`out_invoice` for an invoice, and `out_refund` for a refund."}
       state: {type: string, read_only: true}
-      partner_id: {type: integer, description: "An ID from `contacts`, not a user's ID."}
+      partner_id: {type: integer, refers_to: contacts, description: "An ID from `contacts`, not a user's ID."}
       invoice_date: date
       invoice_date_due: date
       payment_reference: string
       invoice_line_ids: {type: array, record: invoice_lines, description: "A line's `product_id` is an ID from `products`, not from `product_templates`."}
       invoice_origin: {type: string, description: The number of the sales order.}
-      reversed_entry_id: {type: integer, description: The invoice that a refund corrects.}
-      currency_id: {type: integer, description: An ID from `currencies`.}
+      reversed_entry_id: {type: integer, refers_to: invoices, description: The invoice that a refund corrects.}
+      currency_id: {type: integer, refers_to: currencies, description: An ID from `currencies`.}
       amount_untaxed: {type: decimal, read_only: true}
       amount_tax: {type: decimal, read_only: true}
       amount_total: {type: decimal, read_only: true}
@@ -374,15 +382,15 @@ records:
       domain: {default: [[display_type, "=", product], [move_type, "!=", entry]]}
     fields:
       id: {type: integer, read_only: true}
-      move_id: {type: integer, required: true, description: An ID from `invoices`.}
+      move_id: {type: integer, refers_to: invoices, required: true, description: An ID from `invoices`.}
       sequence: integer
-      product_id: {type: integer, description: An ID from `products`.}
+      product_id: {type: integer, refers_to: products, description: An ID from `products`.}
       name: {type: string, description: The line's text.}
       quantity: decimal
       price_unit: decimal
       discount: {type: decimal, description: A percentage.}
-      tax_ids: {type: array, description: IDs from `taxes`.}
-      sale_line_ids: {type: array, description: IDs from `sales_order_lines`.}
+      tax_ids: {type: array, refers_to: taxes, description: IDs from `taxes`.}
+      sale_line_ids: {type: array, refers_to: sales_order_lines, description: IDs from `sales_order_lines`.}
       price_subtotal: {type: decimal, read_only: true}
       price_total: {type: decimal, read_only: true}
       write_date: {type: timestamptz, utc_as: sql, read_only: true}
@@ -402,13 +410,13 @@ records:
       name: {type: string, read_only: true}
       memo: string
       payment_type: {type: string, description: "`inbound` from a customer, or `outbound` for a refund."}
-      partner_id: {type: integer, description: An ID from `contacts`.}
-      journal_id: {type: integer, description: An ID from `journals`.}
+      partner_id: {type: integer, refers_to: contacts, description: An ID from `contacts`.}
+      journal_id: {type: integer, refers_to: journals, description: An ID from `journals`.}
       date: date
       amount: decimal
-      currency_id: {type: integer, description: An ID from `currencies`.}
+      currency_id: {type: integer, refers_to: currencies, description: An ID from `currencies`.}
       state: {type: string, read_only: true}
-      invoice_ids: {type: array, description: IDs from `invoices`.}
+      invoice_ids: {type: array, refers_to: invoices, description: IDs from `invoices`.}
       write_date: {type: timestamptz, utc_as: sql, read_only: true}
   taxes:
     title: Taxes
@@ -427,7 +435,7 @@ records:
       amount_type: {type: string, description: "For example, `percent` or `fixed`."}
       type_tax_use: {type: string, description: "`sale`, `purchase` or `none`."}
       price_include: {type: boolean, read_only: true}
-      country_id: {type: integer, description: An ID from `countries`.}
+      country_id: {type: integer, refers_to: countries, description: An ID from `countries`.}
       active: boolean
       write_date: {type: timestamptz, utc_as: sql, read_only: true}
   journals:
@@ -477,7 +485,7 @@ records:
       id: {type: integer, read_only: true}
       name: string
       code: {type: string, description: "A code such as `CA`, which is unique only within its country."}
-      country_id: {type: integer, description: An ID from `countries`.}
+      country_id: {type: integer, refers_to: countries, description: An ID from `countries`.}
       write_date: {type: timestamptz, utc_as: sql, read_only: true}
   currencies:
     title: Currencies

@@ -73,9 +73,9 @@ records:
       manage_stock: boolean
       stock_quantity: integer
       stock_status: {type: string, description: "`instock`, `outofstock` or `onbackorder`."}
-      attributes: {type: array, description: "For a variable product, objects such as `{name: Size, variation: true, options: [S, L]}`."}
+      attributes: {type: array, replaced: true, description: "For a variable product, objects such as `{name: Size, variation: true, options: [S, L]}`."}
       variations: {type: array, read_only: true, description: IDs from `variations`.}
-      categories: {type: array, html_members: [name], description: "Objects with an `id` from `categories`, as in `[{id: 9}]`. A category's `name` and `slug` cannot be written here."}
+      categories: {type: array, replaced: true, html_members: [name], description: "Objects with an `id` from `categories`, as in `[{id: 9}]`. A category's `name` and `slug` cannot be written here."}
       date_modified_gmt: {type: timestamptz, utc_as: iso, read_only: true}
   variations:
     title: Product variations
@@ -106,7 +106,7 @@ records:
       manage_stock: {type: any, description: "True, false, or `parent` if the product holds the stock of all its variations."}
       stock_quantity: integer
       stock_status: string
-      attributes: {type: array, description: "Objects such as `{name: Size, option: S}`."}
+      attributes: {type: array, replaced: true, description: "Objects such as `{name: Size, option: S}`."}
       date_modified_gmt: {type: timestamptz, utc_as: iso, read_only: true}
   categories:
     title: Product categories

@@ -145,8 +145,8 @@ class RecordType:
             if has_objects and self.declared.fields.get(name, {}).get("replaced") is not True:
                 raise data_error(
                     f"{name}: has changed, but an update could add its items a second time; if the "
-                    "application replaces the list, declare `replaced: true` for this "
-                    f"field of `{self.name}` in the profile's `overrides`",
+                    "application replaces the list, declare `replaced: true` for this field of "
+                    f"`{self.name}` in the profile's `overrides`, or else its lines' `record`",
                     field=name,
                 )
 
