@@ -20,6 +20,8 @@ application:
     - Lists include archived records. To narrow a list, set the parameter `domain`.
     - A create or an update outputs only the record's `id`.
     - "To change a state, use `call`: `action_confirm` or `action_cancel` for an order, `button_validate` for a delivery, and `action_post` for an invoice or a payment."
+    - To pay a posted invoice or refund, use `prepare_payment` and then `register_payment`. A record that you create in `payments` leaves the invoice open, even if its `invoice_ids` names it.
+    - A `price_unit` that you give a new order line stays when the quantity changes. If the order has a pricelist and discounts are enabled, Odoo resets the line's `discount`, so write that together with the quantity.
     - "`action_confirm` sets `date_order` to the current time. To keep a shop's order date, write it again afterwards."
     - An invoice counts for an order if its lines have `sale_line_ids`. A refund is an invoice with the `move_type` `out_refund`, whose `reversed_entry_id` names the original.
   sources:
@@ -46,6 +48,7 @@ connection:
     # Odoo answers a wrong field or value with status 500, after it has rolled the transaction back.
     refused_if: >-
       name in ['builtins.ValueError', 'builtins.TypeError', 'builtins.KeyError', 'builtins.AttributeError',
+      'builtins.IndexError', 'psycopg2.errors.DatatypeMismatch', 'psycopg2.errors.UndefinedFunction',
       'psycopg2.errors.InvalidTextRepresentation', 'psycopg2.errors.InvalidDatetimeFormat',
       'psycopg2.errors.DatetimeFieldOverflow', 'psycopg2.errors.NumericValueOutOfRange']
   environment: {base_url: "{address}/json/2", credential: "{key}"}
@@ -85,7 +88,11 @@ defaults:
       'product_tmpl_id.list_price', 'product_tmpl_id.description_sale', 'product_tmpl_id.categ_id',
       'product_tmpl_id.sale_ok', 'product_tmpl_id.is_storable', 'product_tmpl_id.taxes_id', 'product_tmpl_id.uom_id']))
     lines: "type = 'one2many' ? relation"
-    new_line: [0, 0, "${values}"]
+    # Odoo replaces an order line's price when its quantity changes, unless the price differs from this field.
+    new_line:
+      - 0
+      - 0
+      - "${type = 'sale.order.line' and values.price_unit != null ? $merge([{'technical_price_unit': values.price_unit = 0 ? 1 : 0}, values]) : values}"
     changed_line: [1, "${id}", "${values}"]
   params:
     fields: {description: The fields to read.}
@@ -256,7 +263,9 @@ records:
     describe: {type: sale.order.line}
     list: {path: /sale.order.line/search_read}
     item: /sale.order.line/search_read
-    create: {path: /sale.order.line/create}
+    create:
+      path: /sale.order.line/create
+      body: {vals_list: ["${values.price_unit != null ? $merge([{'technical_price_unit': values.price_unit = 0 ? 1 : 0}, values]) : values}"]}
     update: {path: /sale.order.line/write}
     delete: {path: /sale.order.line/unlink}
     as_children:
@@ -525,3 +534,25 @@ operations:
       method: {required: true, description: The name of a public method., schema: {type: string}}
       arguments: {required: true, description: "The method's arguments by name, and the records in `ids`.", schema: {type: object}}
     binding: {method: POST, path: "/${model}/${method}", body: "${arguments}"}
+  prepare_payment:
+    summary: Fill in the form that pays posted invoices or refunds, and output its ID. Nothing is booked yet.
+    effect: idempotent
+    inputs:
+      invoices: {required: true, description: IDs from `invoices`., schema: {type: array, items: {type: integer}}}
+      journal_id: {description: An ID from `journals`. The default is the bank., schema: {type: integer}}
+      amount: {description: The default is the open amount., schema: {type: [number, string]}}
+      payment_date: {description: The default is today., schema: {type: string, format: date}}
+      memo: {description: "The payment's `memo`, by which `verify` can find it.", schema: {type: string}}
+    binding:
+      method: POST
+      path: /account.payment.register/create
+      body:
+        vals_list: [{journal_id: "${journal_id}", amount: "${amount}", payment_date: "${payment_date}", communication: "${memo}"}]
+        context: {active_model: account.move, active_ids: "${invoices}"}
+      result: $[0]
+  register_payment:
+    summary: Book a prepared payment, and settle its invoices.
+    effect: once
+    inputs:
+      form: {required: true, description: The output of `prepare_payment`., schema: {type: integer}}
+    binding: {method: POST, path: /account.payment.register/action_create_payments, body: {ids: ["${form}"]}}

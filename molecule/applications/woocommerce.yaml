@@ -13,6 +13,7 @@ application:
     - WooCommerce stores names with HTML escapes. Steps and syncs get the plain text of the declared fields, but a webhook has `&amp;`.
     - A variation is no record of `products`. To sync the prices or the stock of a whole catalog by SKU, sync both `products` and `variations`, each with `create:` set to false.
     - "`stock_quantity` is stored only while `manage_stock` is true."
+    - WooCommerce refuses an empty string as `billing.email`, although it reads an empty address that way. Leave the field out if it is empty.
     - An order holds its own payment and delivery. `date_paid_gmt` and `transaction_id` show the payment, and the status `completed` means that the order was shipped.
     - Creating a refund pays the customer back through the order's payment gateway. To only record it, set `api_refund` to false.
     - The list of customers includes WordPress users of every role. Guests are no customers, and their orders have `customer_id` 0.
@@ -35,9 +36,11 @@ connection:
   options:
     auth: {type: basic, user: "{key}"}
     test: /products?per_page=1
-    # A refund that fails inside the gateway has the same code, but may have been paid.
+    # WooCommerce sends these refusals with status 500. A refund that fails inside the gateway may have been paid.
     refused_if: >-
-      code = 'woocommerce_rest_cannot_create_order_refund' and message in ['Invalid refund amount.',
+      code in ['empty_term_name', 'duplicate_term_slug', 'missing_parent', 'woocommerce_rest_cannot_delete',
+      'woocommerce_rest_invalid_order_id']
+      or code = 'woocommerce_rest_cannot_create_order_refund' and message in ['Invalid refund amount.',
       'The payment gateway for this order does not exist.',
       'The payment gateway for this order does not support automatic refunds.']
   environment: {base_url: "{address}/wp-json/wc/v3", credential: "{secret}"}
@@ -88,7 +91,8 @@ records:
     changes:
       query: {parent: "${params.product ? params.product : ''}", dates_are_gmt: true, modified_after: "${$substring(since, 0, 19)}"}
     changed: date_modified_gmt
-    find: {fields: [sku], query: {parent: "${params.product ? params.product : ''}", sku: "${match.sku}"}}
+    # The total of this search also counts a product that has the SKU.
+    find: {fields: [sku], query: {parent: "${params.product ? params.product : ''}", sku: "${match.sku}"}, by: none, total: false}
     item: /products/${record.parent_id}/variations/${id}
     get: {path: "/variations?status=any&include=${id}", query: {parent: "${params.product ? params.product : ''}"}}
     create: {path: "/products/${params.product ? params.product : values.parent_id}/variations"}

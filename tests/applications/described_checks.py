@@ -80,6 +80,10 @@ async def lines_are_written_as_objects(profile, *_):
         names, own = f"product_id {quantity} price_unit tax_ids", [parent, "=", new]
         shown = await raw(profile, lines, names, own, ["product_id", "=", product])
         assert shown == [(product, 3, 9.95, []), (product, 2, 9.95, [1])]
+        for price in (4.5, 0):
+            added = await create(profile, lines, **line | {parent: new, "price_unit": price})
+            await profile.run(f"{lines}.update", {quantity: 7}, record_id=added)
+            assert await raw(profile, lines, "price_unit", ["id", "=", added]) == [(price,)]
 
 
 async def a_sync_writes_the_lines_that_a_field_names(profile, monkeypatch, folder):

@@ -35,10 +35,10 @@ async def test_a_wrong_value_is_refused_for_good(profile):
         {"order_line": [[0, 0]]},
         {"order_line": [[0, 0, 5]]},
         {"order_line": [{"nick": 1}]},
-        {"order_line": [{"name": "No product"}]},
         {"order_line": [{"product_id": 99}]},
         {"tag_ids": [{"id": 1}]},
         {"tag_ids": ["red"]},
+        {"tag_ids": [True]},
         {"origin": "a\0b"},
     ):
         outcome = await outcome_of(profile, "sales_orders.create", values=order | values)
@@ -130,11 +130,11 @@ async def test_an_order_is_delivered_invoiced_paid_and_refunded(profile):
         original = invoices[0] if invoices else None
         invoices.append(await create(profile, "invoices", **values, reversed_entry_id=original))
         await call("invoices", "action_post", invoices[-1])
-        values = {"payment_type": direction, "partner_id": customer, "journal_id": bank}
-        payment = await create(
-            profile, "payments", **values, amount=total, invoice_ids=invoices[-1:]
-        )
-        await call("payments", "action_post", payment)
+        form = {"invoices": invoices[-1:], "journal_id": bank, "memo": kind}
+        (prepared,) = await profile.run("prepare_payment", **form, output="replace")
+        await profile.run("register_payment", form=prepared)
+        payment = await find("payments", memo=kind)
+        assert (payment["payment_type"], payment["amount"]) == (direction, total)
         shown = await get("invoices", invoices[-1], "amount_total amount_residual payment_state")
         assert shown == (total, 0, "paid")
     (linked,) = await get("sales_orders", order, "invoice_ids")

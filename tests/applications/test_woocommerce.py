@@ -120,8 +120,9 @@ async def test_an_order_is_paid_shipped_and_refunded(profile):
     assert (refund["parent_id"], refund["amount"]) == (new, "10.71")
     assert await profile.run("refunds.list", since="2099-01-01T00:00:00Z") == []
     assert (await read(profile, "products", pot))["stock_quantity"] == 4
-    excess = {"parent_id": new, "api_refund": False, "amount": 100}
-    assert (await outcome_of(profile, "refunds.create", values=excess)).state == "FAILED"
+    for order_id, amount in ((new, 100), (9_999, 1)):
+        wrong = {"parent_id": order_id, "api_refund": False, "amount": amount}
+        assert (await outcome_of(profile, "refunds.create", values=wrong)).state == "FAILED"
 
 
 @on_real

@@ -40,7 +40,8 @@ _FIELDS = {
     "product_templates": f"{_PRODUCT} product_variant_id",
     "sales_orders": f"{_DOCUMENT} {_TOTALS} client_order_ref origin date_order:datetime "
     "commitment_date:datetime validity_date:date order_line:one2many",
-    "sales_order_lines": f"{_LINE} order_id name:text product_uom_qty:float qty_invoiced:float",
+    "sales_order_lines": f"{_LINE} order_id name:text product_uom_qty:float qty_invoiced:float "
+    "technical_price_unit:float",
     "deliveries": "name origin sale_id partner_id picking_type_id picking_type_code:selection "
     "state:selection scheduled_date:datetime date_done:datetime move_ids:one2many",
     "stock": "product_id location_id quantity:float reserved_quantity:float",
@@ -163,6 +164,15 @@ def samples(ids, count):
     }
 
 
+def _with_list_price(line, values):
+    """Replace a price that has not been edited since the line was created, as Odoo does."""
+    if line is None:
+        return {"technical_price_unit": values.get("price_unit", 0.0), **values}
+    if "product_uom_qty" in values and line["price_unit"] == line["technical_price_unit"]:
+        return {"price_unit": 1.0, "technical_price_unit": 1.0, **values}
+    return values
+
+
 def error(status, name, message):
     return Refusal(status, {"name": name, "message": message, "arguments": [message]})
 
@@ -242,6 +252,8 @@ class Odoo(MockPeer):
             for name, value in values.items()
             if (kind := TYPES[record][name]) != "one2many" and value != []
         }
+        if record == "sales_order_lines":
+            own = _with_list_price(row, own)
         row = self.insert(record, own) if row is None else self.update(record, row, own)
         for name, commands in lines.items():
             child, parent = _LINES[name]

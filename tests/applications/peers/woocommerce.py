@@ -127,7 +127,7 @@ def samples(ids: Record, count: int) -> dict[str, Sample]:
         ),
         "tax_classes": Sample(lambda n: {"name": f"Class {n}"}, "name", {}, 3, id="slug"),
         "payment_methods": Sample(lambda n: {"title": f"Card {n}"}, "title", {}, 3),
-        "countries": Sample(lambda n: {"name": f"Land {n}"}, "name", {}, 3, id="code"),
+        "countries": Sample(lambda n: {"code": f"X{n}"}, "code", {}, 3, id="code"),
     }
 
 
@@ -181,6 +181,8 @@ class WooCommerce(MockPeer):
         row = self.find(record, record_id)
         if row is None or (parent and row["parent_id"] != int(parent)):
             raise _error(404, "woocommerce_rest_invalid_id")
+        if record == "categories" and not values.get("name", True):
+            raise _error(500, "empty_term_name")
         if request.method == "PUT":
             self.update(record, row, values)
         elif request.method == "DELETE" and request.query.get("force") == "true":
@@ -216,7 +218,10 @@ class WooCommerce(MockPeer):
         start = (int(query.get("page", 1)) - 1) * size
         if record != "categories":
             start = int(query.get("offset", start))
-        totals = {"X-WP-Total": str(len(rows)), "X-WP-TotalPages": str(-(-len(rows) // size))}
+        total = len(rows)
+        if record == "variations" and "sku" in query:
+            total += sum(row["sku"] == query["sku"] for row in self.tables["products"])
+        totals = {"X-WP-Total": str(total), "X-WP-TotalPages": str(-(-total // size))}
         return web.json_response(rows[start : start + size], headers=totals)
 
     def delivery(self, webhook: str, secret: str, url: str) -> Delivery:

@@ -24,9 +24,11 @@ class RealWooCommerce(Peer):
         async with woocommerce.running(folder) as self.server:
             self.url = self.server.url
             self.answers = {"address": self.url, "key": woocommerce.KEY}
-            product = await self.server.call("POST", "/products", name="Cup", type="variable")
+            product = await self.server.call("POST", "/products", sku="MUG", type="variable")
             fees = [{"name": "Service", "total": "900"}]
-            order = await self.server.call("POST", "/orders", fee_lines=fees, set_paid=True)
+            order = await self.server.call(
+                "POST", "/orders", fee_lines=fees, transaction_id="T", set_paid=True
+            )
             self.ids |= {"product": product["id"], "order": order["id"]}
             yield
 

@@ -117,7 +117,7 @@ class Description(Endpoint):
         values = await self.written(side, line if isinstance(line, dict) else {"id": line}, of_type)
         line_id = values.pop("id", None)
         template = self.config.template("changed_line" if line_id else "new_line")
-        inputs = Document(DocumentId("0"), {"id": line_id, "values": values})
+        inputs = Document(DocumentId("0"), {"type": of_type, "id": line_id, "values": values})
         return template.value(inputs, side.names)
 
 
