@@ -183,7 +183,7 @@ class ApiCursor(CursorSettings):
         behind_s = self._overlap_s
         if dt.datetime.fromisoformat(value).tzinfo is not None:
             # The changes that were older than the overlap when this load started were visible.
-            behind_s -= max(int(load.started_s) - self._rank(value), 0)
+            behind_s -= max(int(load.started_s) - self._rank(value), Decimal(0))
         bound = minus(value, behind_s) if behind_s > 0 else value
         # This load cannot recognize the records below its own bound.
         return self._max(bound, load.bound) or bound
