@@ -87,7 +87,7 @@ class Description(Endpoint):
             "lines": body_errors.evaluate(self._lines, entry),
         }
 
-    async def read(self, side: SyncSide, records: Sequence[SyncRecord]) -> list[SyncRecord]:
+    async def converted(self, side: SyncSide, records: Sequence[SyncRecord]) -> list[SyncRecord]:
         """Return records with their types, and with null for the spelling of "nothing"."""
         names = set[str]().union(*(one.values for one in records))
         return typed(await self.fields(side, names), records) if records else []

@@ -113,7 +113,7 @@ class LineSide(SyncSide):
         return SyncPage(await self._typed(lines))
 
     async def _typed(self, lines: list[SyncRecord]) -> list[SyncRecord]:
-        return await self.description.read(self, lines) if self.description else lines
+        return await self.description.converted(self, lines) if self.description else lines
 
     def _is_own(self, line: SyncRecord, response: Response) -> bool:
         """Check a line's parent, because a server that ignores the filter lists all lines."""

@@ -115,7 +115,7 @@ class RestSide(SyncSide):
         return await self._description.fields(self, self.fields.read or ())
 
     async def _typed(self, records: list[SyncRecord]) -> list[SyncRecord]:
-        return await self._description.read(self, records) if self._description else records
+        return await self._description.converted(self, records) if self._description else records
 
     async def _lists_changes(self) -> bool:
         """Return whether `changes` shows an edit of any field that the sync reads."""
