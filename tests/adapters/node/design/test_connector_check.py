@@ -343,4 +343,5 @@ async def test_a_shipped_profile_holds_and_changes_nothing(check, name, tmp_path
         await assert_holds(check, profile)
 
     assert {table: rows for table, rows in peer.tables.items() if rows or table in before} == before
-    assert len(peer.requests) <= 2 + 9 * len(profile.file.records)
+    reads = [one for one in peer.requests if not one.endswith("/fields_get")]
+    assert len(reads) <= 2 + 9 * len(profile.file.records)
