@@ -19,7 +19,12 @@ records:
   products:
     list: /products
     item: /products/${id}
-    fields: {images: array, tags: {type: array, replaced: true}}
+    read_as: {cost: price, price: false}
+    fields:
+      images: array
+      tags: {type: array, replaced: true}
+      note: {write_only: true}
+      cost: {write_only: true}
   taxes: {list: /taxes, item: "/taxes/${id}"}
   customers:
     list: /customers

@@ -214,6 +214,16 @@ async def test_a_list_of_objects_is_updated_only_if_the_application_replaces_it(
     assert ("declare `replaced: true`" in outcome.error, erp.writes) == (True, [])
 
 
+async def test_a_write_only_field_is_sent_only_with_a_new_record(erp):
+    await erp.save(steps=product_step("{note: New, price: 1}"))
+    assert erp.rows("products", "note")[-1] == ("New",)
+    await erp.save(steps=product_step("{note: Again, price: 2}"))
+    assert erp.rows("products", "note", "price")[-1] == ("New", 2)
+    for cost, writes in ((2, []), (3, [("PATCH", "products")])):
+        await erp.save(steps=product_step(f"{{cost: {cost}}}"))
+        assert erp.writes == writes
+
+
 async def test_the_values_default_to_the_document(erp):
     steps = "steps: [{id: a, type: erp.products.save, connection: erp, match: {sku: '${sku}'}}]"
     await erp.save({"sku": "TEA", "price": 4}, {"sku": "CUP", "price": 2}, steps=steps)

@@ -86,9 +86,12 @@ class RecordType:
 
     def _path(self, name: str) -> str | None:
         """Return the field in which a record shows a written one, if it does."""
-        if self.declared.fields.get(name, {}).get("write_only"):
-            return None
-        return self.declared.read_as.get(name, name) or None
+        is_hidden = self.declared.fields.get(name, {}).get("write_only")
+        return self.declared.read_as.get(name) or (None if is_hidden else name)
+
+    def shows(self, name: str) -> bool:
+        """Return whether a written field can be compared with the stored record."""
+        return self._path(name) is not None
 
     def _lists(self, values: Values) -> Iterator[tuple[str, RecordType, Sequence[Values]]]:
         for name, value in values.items():
@@ -108,11 +111,12 @@ class RecordType:
         return {**self.fields.read(record, ()), **lists}
 
     def _compared(self, wanted: Values, record: Values) -> Iterator[tuple[str, Any, Any]]:
-        """Yield each wanted field with its plain value, and the stored one."""
+        """Yield each wanted field that records show, with its plain value and the stored one."""
         record = self.fields.read(record, ())
         for name, value in self.fields.read(wanted, ()).items():
-            path = self._path(name)
-            yield name, value, nested_value(record, path) if path else None
+            # Any other field may be a comment, which each write would add again.
+            if path := self._path(name):
+                yield name, value, nested_value(record, path)
 
     def has_key(self, key: Values, record: Values, *, is_exact: bool) -> bool:
         """Return whether a record has these values. A search may ignore a filter, or the case."""
@@ -179,6 +183,7 @@ class RecordType:
                 sent = {
                     name: value
                     for name, value in line.items()
+                    if self.shows(name)
                     if name in changed or not (name in identity or isinstance(value, list | dict))
                 }
                 writes.append(LineWrite(WriteKind.UPDATE, leaves(sent), current))

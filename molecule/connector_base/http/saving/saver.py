@@ -118,6 +118,8 @@ class Saver:
             raise data_error(
                 f"{where}: `{kind.name}` can be searched only by {_listed(searchable)}"
             )
+        if hidden := [name for name in key if not kind.shows(name)]:
+            raise data_error(f"{where}.{hidden[0]}: is write-only, so it cannot identify a record")
         # A search that takes one value gets the first.
         return dict(sorted(key.items(), key=lambda entry: entry[0] not in searchable))
 
