@@ -1,6 +1,6 @@
 import { useEffect, useEffectEvent, useMemo, useState } from "react";
 import { valueAt } from "@/process/document";
-import { Button, CancelButton, Checkbox, Dialog } from "@/ui";
+import { CancelButton, Checkbox, Dialog } from "@/ui";
 import { DiscardDialog } from "@/ui/Dialog";
 import type { Placement } from "../forms/context";
 import type { OnChange } from "../forms/editors";
