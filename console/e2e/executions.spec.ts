@@ -90,7 +90,7 @@ test("a repair clears only the failures that it showed", async ({ page, open, ap
   await page.getByRole("button", { name: "Repair 2 failures" }).click();
 
   const action = page.getByRole("row", { name: "http_410" }).first();
-  await expect(action).toContainText("2 of 2 failed again");
+  await expect(action).toContainText("2 of 2 arrived");
   await action.getByRole("button", { name: "Show items" }).click();
   for (const { execution } of failed) await expect(page.getByText(execution)).toBeVisible();
 
@@ -98,7 +98,7 @@ test("a repair clears only the failures that it showed", async ({ page, open, ap
   await group.getByRole("button", { name: "Repair" }).click();
   await expect(page.getByText("Exactly 1 failure")).toBeVisible();
   await page.getByRole("button", { name: "Repair 1 failure" }).click();
-  await expect(action).toContainText("1 of 1 failed again");
+  await expect(action).toContainText("1 of 1 arrived");
   await page.goto(`/failures?environment=staging&process=fulfil-order&since=${since}`);
   await expect(
     page.getByText(/No failed executions|This list is incomplete/).or(page.getByRole("table")),
