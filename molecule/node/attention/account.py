@@ -44,6 +44,8 @@ def _alerts(sources: Sources) -> Iterator[Concern]:
     listed = {*ProblemName} if has_problems else set[str]()
     if sources.problems(ProblemName.NO_BACKUP):
         listed.add("BackupTooOld")
+    if "failures" in sources.views:
+        listed.add("ExecutionFailed")
     firing = [
         alert
         for alert in sources.items("alerts")

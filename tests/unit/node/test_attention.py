@@ -64,6 +64,12 @@ def test_a_problem_is_listed_once_and_ends_before_its_alert_does() -> None:
     assert titles(alerts=alerts("DiskSlow", silent_until_ms=1)) == []
 
 
+def test_a_repaired_failure_ends_before_its_alert_does() -> None:
+    firing = alerts("ExecutionFailed")
+    assert titles(alerts=firing, failures={"failed": 0, "items": []}) == []
+    assert titles(alerts=firing) == ["1 alert firing"]
+
+
 def test_held_work_comes_first_and_its_trigger_is_not_listed_again() -> None:
     held = cluster(("NoBackup", {}), ("WorkHeld", ORDERS))
     assert titles(cluster=held, triggers={"items": [{**ORDERS, "state": "held"}]}) == [

@@ -7,6 +7,8 @@ import { Reports } from "./Reports";
 import { finish } from "./requests";
 import type { Scope } from "./requests";
 
+const asError = (error: unknown) => (error instanceof Error ? error : new Error(String(error)));
+
 /** Compare both sides, and offer to fix the differences. A fix ends with another comparison. */
 export function CompareButton({
   scope,
@@ -25,10 +27,11 @@ export function CompareButton({
       }),
     );
   const compare = useAction(async ({ fixes }: { fixes: boolean }) => {
-    if (fixes) await run("fix");
-    return run("compare");
+    // A fix fails if one record is refused, although it has written the others.
+    const fixError = fixes ? await run("fix").then(() => null, asError) : null;
+    return { fixError, reports: await run("compare") };
   });
-  const differences = compare.data?.reduce((sum, each) => sum + each.differences, 0);
+  const differences = compare.data?.reports.reduce((sum, each) => sum + each.differences, 0);
   const fixes = compare.variables?.fixes;
   return (
     <>
@@ -45,7 +48,7 @@ export function CompareButton({
           {compare.isPending && (
             <Notice>{fixes ? "Fixing, and comparing again…" : "Reading both sides…"}</Notice>
           )}
-          <ErrorNotice error={compare.error} />
+          <ErrorNotice error={compare.error ?? compare.data?.fixError} />
           {differences === 0 && <Notice tone="success">Both sides agree.</Notice>}
           {!!differences && (
             <Notice
@@ -56,7 +59,7 @@ export function CompareButton({
               sync’s page.
             </Notice>
           )}
-          <Reports reports={compare.data ?? []} />
+          <Reports reports={compare.data?.reports ?? []} />
           <div className="row end">
             <Button onClick={compare.reset}>Done</Button>
             {!!differences && (
