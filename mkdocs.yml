@@ -62,6 +62,7 @@ nav:
       - reference/schema-checks.md
       - Replication: replication/*
       - sync.md
+      - order-to-cash.md
       - mcp.md
       - boomi.md
       - Complete examples: patterns/*

@@ -161,6 +161,7 @@ records:
       date_modified_gmt: {type: timestamptz, utc_as: iso, read_only: true}
   orders:
     title: Orders
+    filters: [search, include, exclude, after, dates_are_gmt]
     list: /orders?status=any&orderby=id&order=asc&per_page=100
     item: /orders/${id}
     changes:

@@ -33,6 +33,15 @@ for _place, _name, _help in (
         ),
     ),
     (
+        "molecule.cli.authoring.templates:copy_template",
+        "template",
+        (
+            "Copy a complete flow into a repository.\n\n"
+            "`order-to-cash` connects a WooCommerce shop with Odoo. Existing files are never "
+            "changed."
+        ),
+    ),
+    (
         "molecule.cli.authoring.lint:lint",
         "lint",
         (
