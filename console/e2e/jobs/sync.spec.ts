@@ -276,7 +276,6 @@ test("a new user syncs a table with a REST resource", async ({ page, user, clust
     await user.press("Show the plan");
     await expect(dialog).toContainText("Nothing has been written yet");
     await user.press("Cancel");
-    await user.press("Discard");
     expect(issues).toEqual(before);
   });
 
