@@ -17,7 +17,8 @@ _DEBIAN = Path("/usr/share/wordpress")
 class WordPress:
     """The API as the administrator `editor` uses it, and the database behind it."""
 
-    def __init__(self, session, site, password, database_port):
+    def __init__(self, session, site, password, database_port, program=None):
+        self.program = program
         self._session, self._database_port = session, database_port
         self.site, self.password, self._url = site, password, f"{site}/wp-json/wp/v2"
         login = {"auth": {"type": "basic", "user": "editor"}, "credential": "env:WORDPRESS"}
@@ -64,4 +65,4 @@ async def running(folder, wordpress=_DEBIAN):
         await server.start()
         headers = {"Authorization": aiohttp.encode_basic_auth("editor", password)}
         session = await stack.enter_async_context(aiohttp.ClientSession(headers=headers))
-        yield WordPress(session, site, password, database.port)
+        yield WordPress(session, site, password, database.port, server)

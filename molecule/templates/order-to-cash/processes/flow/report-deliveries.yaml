@@ -14,5 +14,9 @@ steps:
         type: try
         retries: 1
         body: [{id: mark, type: call, process: shop-mark-shipped}]
-        catch: [{steps: [{id: give-up, type: raise}]}]
+        catch:
+          # Catching an outage holds the cursor back, so the next run gets the order again.
+          - errors: [transient.definite, transient.unknown]
+            steps: [{id: later, type: log, level: warning, message: "order ${id} waits for the next run: ${$error.message}"}]
+          - steps: [{id: give-up, type: raise}]
         on_error: fail_document

@@ -18,5 +18,9 @@ steps:
           - {id: read, type: call, process: shop-read-order}
           - {id: save, type: call, process: erp-save-order}
           - {id: shipped, type: call, process: shop-mark-shipped, when: is_shipped}
-        catch: [{steps: [{id: give-up, type: raise}]}]
+        catch:
+          # Catching an outage holds the cursor back, so the next run gets the order again.
+          - errors: [transient.definite, transient.unknown]
+            steps: [{id: later, type: log, level: warning, message: "order ${id} waits for the next run: ${$error.message}"}]
+          - steps: [{id: give-up, type: raise}]
         on_error: fail_document
