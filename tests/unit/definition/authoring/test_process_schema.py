@@ -59,8 +59,11 @@ def of_type(component: Component) -> str:
 def test_every_process_of_this_repository_fits() -> None:
     texts = {}
     for path in tracked():
-        # The schema has only the installed steps. `test_connector_add.py` builds those of profiles.
-        if path.startswith(("tests/", "docs/applications/")) or not path.endswith((".yaml", ".md")):
+        # The schema has only the installed steps. Other tests build those of profiles.
+        uses_profiles = path.startswith(
+            ("docs/applications/", "docs/reference/saving-records.md", "molecule/templates/")
+        )
+        if uses_profiles or path.startswith("tests/") or not path.endswith((".yaml", ".md")):
             continue
         content = (ROOT / path).read_text(encoding="utf-8")
         if path.endswith(".yaml"):

@@ -48,7 +48,7 @@ export function CompareButton({
           {compare.isPending && (
             <Notice>{fixes ? "Fixing, and comparing again…" : "Reading both sides…"}</Notice>
           )}
-          <ErrorNotice error={compare.error ?? compare.data?.fixError} />
+          <ErrorNotice error={compare.data?.fixError ?? compare.error} />
           {differences === 0 && <Notice tone="success">Both sides agree.</Notice>}
           {!!differences && (
             <Notice
