@@ -61,7 +61,7 @@ def files_for(page: str) -> dict[str, str]:
         api = registry.discover(extensions=False).protocols["soap"].read(wsdl).api
         return {"connectors/shop.yaml": file_writer.write(ConnectorFile("soap", api, {}))}
     added = (
-        set(re.findall(r"connector add (\S+)", (ROOT / page).read_text("utf-8"))) if page else ()
+        set(re.findall(r"connector add ([\w-]+)", (ROOT / page).read_text("utf-8"))) if page else ()
     )
     names = [name for name in catalog.names() if name in added]
     return {f"connectors/{name}.yaml": catalog.content(name).decode() for name in names}
