@@ -28,16 +28,17 @@ class OneNode(Cluster):
 
     async def deploy(self, folder, shop, erp):
         """Follow the template's page, but leave the triggers off: the test starts each run."""
-        for command in (
-            "process template order-to-cash",
-            f"connector add woocommerce --set address={shop.url} --set key={woocommerce.KEY}",
-            f"connector add odoo --set address={erp.url} --set database={odoo.DATABASE}",
-        ):
-            await asyncio.to_thread(molecule, *command.split(), "-f", str(folder))
+        command = (
+            "process template order-to-cash --shop woocommerce --erp odoo "
+            f"--set woocommerce.address={shop.url} --set woocommerce.key={woocommerce.KEY} "
+            f"--set odoo.address={erp.url} --set odoo.database={odoo.DATABASE}"
+        )
+        await asyncio.to_thread(molecule, *command.split(), "-f", str(folder))
         files = {str(path.relative_to(folder)): path.read_text() for path in folder.rglob("*.*")}
         files["tables/taxes.csv"] = TAXES
+        files["tables/payment-methods.csv"] += "bacs,BNK1\ncheque,BNK1\ncod,BNK1\n"
         settings = "environments/dev.yaml"
-        files[settings] = re.sub(r"triggers: .*\n", "", files[settings])
+        files[settings] = re.sub(r"triggers:\n(  .*\n)*", "", files[settings])
         for name, value in (("odoo-key", erp.key), ("woocommerce-secret", woocommerce.SECRET)):
             (await self.put(f"/api/v1/credentials/dev/{name}", {"value": value})).raise_for_status()
         response = await self.post("/api/v1/apply", {"files": files}, environment="dev")

@@ -5,7 +5,7 @@ Invariant: existing files are never modified.
 
 import json
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import closing
 from itertools import islice
 from pathlib import Path
@@ -22,6 +22,13 @@ from molecule.formats.records import UnreadableInput
 from molecule.model.errors import StepError
 
 TriggerType = Literal["manual", "schedule", "http.listen", "file.watch", "called"]
+NewFolder = Annotated[
+    Path,
+    Parameter(
+        name=["--folder", "-f"],
+        help="Repository folder, created if needed. Default: the current folder.",
+    ),
+]
 
 _TRIGGERS: Final[dict[TriggerType, str]] = {
     "manual": " {type: manual}",
@@ -77,13 +84,7 @@ def new(
     trigger: Annotated[
         TriggerType, Parameter(help="Type of trigger that starts the process. Default: manual.")
     ] = "manual",
-    folder: Annotated[
-        Path,
-        Parameter(
-            name=["--folder", "-f"],
-            help="Repository folder, created if needed. Default: the current folder.",
-        ),
-    ] = Path(),
+    folder: NewFolder = Path(),
     sample: Annotated[
         Path | None,
         Parameter(
@@ -108,17 +109,10 @@ def new(
     }
     if sample is not None:
         files = dict(zip(files, _texts_for_sample(name, trigger, sample), strict=True))
-    existing = [str(path) for path in files if path.exists()]
-    if existing:
-        raise Failure(
-            f"nothing was written, to avoid overwriting {' and '.join(existing)}",
-            hint="choose another name, or edit the existing files",
-        )
+    refuse_existing(files, hint="choose another name, or edit the existing files")
     reads_file = sample is not None and trigger in _READ_A_FILE
     files |= _supporting_files(folder, uses_inbox=reads_file or trigger == "file.watch")
-    for path, text in files.items():
-        write_new_file(path, text)
-        print(path)
+    write_new_files(files)
     folder_argument = "" if folder == Path() else f" {folder}"
     output.print_status(f"test it with: molecule process test{folder_argument}")
 
@@ -235,6 +229,20 @@ def _supporting_files(folder: Path, *, uses_inbox: bool) -> dict[Path, str]:
             "set the `root` of the connection `inbox` in each file in environments/"
         )
     return files
+
+
+def refuse_existing(paths: Iterable[Path], *, hint: str) -> None:
+    """Raise `Failure` if any of the files exists."""
+    if existing := [str(path) for path in paths if path.exists()]:
+        message = f"nothing was written, to avoid overwriting {' and '.join(existing)}"
+        raise Failure(message, hint=hint)
+
+
+def write_new_files(files: Mapping[Path, str]) -> None:
+    """Create files, and print their paths."""
+    for path, text in files.items():
+        write_new_file(path, text)
+        print(path)
 
 
 def write_new_file(path: Path, text: str) -> None:

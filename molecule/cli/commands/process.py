@@ -37,8 +37,8 @@ for _place, _name, _help in (
         "template",
         (
             "Copy a complete flow into a repository.\n\n"
-            "`order-to-cash` connects a WooCommerce shop with Odoo. Existing files are never "
-            "changed."
+            "`order-to-cash` connects a shop with an ERP. It also adds their profiles and "
+            "connections, as `molecule connector add` does."
         ),
     ),
     (

@@ -6,7 +6,8 @@ Invariant: existing connections and their settings are never modified.
 import contextlib
 import re
 import sys
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 from pathlib import Path
 from textwrap import indent
 from typing import Annotated, Any, Final
@@ -64,8 +65,93 @@ def add(
     if not application:
         _list()
         return
+    addition = prepare(
+        application,
+        parse_answers(set_),
+        folder=folder,
+        name=name,
+        connection=connection,
+        force=force,
+    )
+    addition.write()
+    if addition.previous is None or addition.new is not None:
+        _print_next_steps(addition)
+
+
+@dataclass(frozen=True, slots=True)
+class Addition:
+    """A profile and its connection, which are checked but not yet written."""
+
+    folder: Path
+    path: Path
+    content: bytes
+    previous: bytes | None
+    file: ConnectorFile
+    connection: str
+    existing: Path | None
+    """The connection's file, if the repository already has it."""
+    new: NewConnection | None
+
+    @property
+    def title(self) -> str:
+        """The application's name for people."""
+        return self.file.api.title or self.path.stem
+
+    def write(self) -> None:
+        """Write the files, and print what has changed."""
+        path, file, previous = self.path, self.file, self.previous
+        if self.content != previous:
+            write_file(path, self.content)
+        _print(f"{path}: {_outcome(file, previous)}")
+        if self.existing:
+            _print(f"{self.existing}: kept as it is")
+            if previous is None or connector_file.read(previous).connection != file.connection:
+                _print(
+                    f"Compare it with the `connection` section of {path}, which is new or changed."
+                )
+        if self.new is not None:
+            _write_connection(self.folder, self.new)
+
+    def tasks(self) -> list[str]:
+        """Return what the user must do before the connection works."""
+        new, tasks = self.new, list(self.file.application.get("setup") or ())
+        for credential, about in new.credentials.items() if new else ():
+            label = about.get("title") or "the secret"
+            if new and profile_connection.is_connected_by_sign_in(new, credential):
+                tasks.append(
+                    f"{label}: deploy, and choose Connect on the connection in the console."
+                )
+            else:
+                tasks.append(f"{label}: store it with `molecule credential set {credential}`.")
+        if new is None and not self.file.connection:
+            tasks.append(
+                f"Write connections/{self.connection}.yaml, because the profile describes none."
+            )
+        return tasks
+
+    def print_maturity(self) -> None:
+        """Warn of a profile that has only met a mock."""
+        if self.file.application.get("maturity", "mock") != "real":
+            print()
+            _print(
+                f"This profile has not been run against the real {self.title}. Try it on a test "
+                "account before you rely on it."
+            )
+
+
+def prepare(
+    application: str,
+    answers: Mapping[str, str],
+    *,
+    folder: Path,
+    name: str = "",
+    connection: str = "",
+    force: bool = False,
+    prefix: str = "",
+) -> Addition:
+    """Ask the remaining questions, and return what to write. `--set` takes names after `prefix`."""
     name = name or Path(application).stem
-    connection, answers = connection or name, _answers(set_)
+    connection = connection or name
     path = folder / connector_file.FOLDER / f"{name}.yaml"
     existing = next((folder / "connections").glob(f"**/{connection}.yaml"), None)
     if existing and answers:
@@ -80,22 +166,13 @@ def add(
         components.components_of(name, file, discover_lazily())
         new = None
         if file.connection and not existing:
-            answers = _completed(file, answers)
+            asked = file.connection.get("ask") or {}
+            answers = completed(asked, answers, asker="the connection", prefix=prefix)
             new = profile_connection.connection_for(name, file, answers, connection)
     except InvalidConfig as error:
         why = output.escape_control_characters(error.message)
         raise Failure(f"cannot add {application} as {path}", why=why) from None
-    if content != previous:
-        write_file(path, content)
-    _print(f"{path}: {_outcome(file, previous)}")
-    if existing:
-        _print(f"{existing}: kept as it is")
-        if previous is None or connector_file.read(previous).connection != file.connection:
-            _print(f"Compare it with the `connection` section of {path}, which is new or changed.")
-    if new is not None:
-        _write_connection(folder, new)
-    if previous is None or new is not None:
-        _print_next_steps(name, file, connection, new)
+    return Addition(folder, path, content, previous, file, connection, existing, new)
 
 
 def _list() -> None:
@@ -122,15 +199,18 @@ def _profile(application: str) -> bytes:
     return content
 
 
-def _answers(pairs: tuple[str, ...]) -> dict[str, str]:
+def parse_answers(pairs: tuple[str, ...]) -> dict[str, str]:
+    """Return the values of `--set` by name."""
     if not all("=" in pair for pair in pairs):
         raise Failure("--set needs NAME=VALUE", code=ExitCode.WRONG_USAGE)
     return {key: value for key, _, value in (pair.partition("=") for pair in pairs)}
 
 
-def _completed(file: ConnectorFile, answers: Mapping[str, str]) -> dict[str, str]:
+def completed(
+    asked: Mapping[str, Any], answers: Mapping[str, str], *, asker: str, prefix: str
+) -> dict[str, str]:
     """Ask the remaining questions on a terminal. Elsewhere, each needs a default."""
-    questions = {k: x or {} for k, x in (file.connection.get("ask") or {}).items()}
+    questions = {key: one or {} for key, one in asked.items()}
     remaining = {key: one for key, one in questions.items() if key not in answers}
     if answers.keys() - questions.keys():
         return dict(answers)  # The misspelled name is the error to report.
@@ -138,9 +218,9 @@ def _completed(file: ConnectorFile, answers: Mapping[str, str]) -> dict[str, str
         return {**answers, **{key: _ask(key, one) for key, one in remaining.items()}}
     if missing := {key: one for key, one in remaining.items() if one.get("default") is None}:
         titles = ", ".join(one.get("title") or key for key, one in missing.items())
-        flags = (f"--set {key}={one.get('example', 'VALUE')}" for key, one in missing.items())
+        flags = (f"--set {prefix}{k}={x.get('example', 'VALUE')}" for k, x in missing.items())
         raise Failure(
-            output.escape_control_characters(f"the connection needs: {titles}"),
+            output.escape_control_characters(f"{asker} needs: {titles}"),
             hint=output.escape_control_characters(f"add {' '.join(flags)}"),
             code=ExitCode.WRONG_USAGE,
         )
@@ -212,30 +292,21 @@ def _with_entry(content: bytes, new: NewConnection) -> bytes | None:
     return None
 
 
-def _print_next_steps(
-    name: str, file: ConnectorFile, connection: str, new: NewConnection | None
-) -> None:
-    title, tasks = file.api.title or name, list(file.application.get("setup") or ())
-    for credential, about in new.credentials.items() if new else ():
-        label = about.get("title") or "the secret"
-        if new and profile_connection.is_connected_by_sign_in(new, credential):
-            tasks.append(f"{label}: deploy, and choose Connect on the connection in the console.")
-        else:
-            tasks.append(f"{label}: store it with `molecule credential set {credential}`.")
-    if new is None and not file.connection:
-        tasks.append(f"Write connections/{connection}.yaml, because the profile describes none.")
+def print_tasks(tasks: Sequence[str]) -> None:
+    """Print a numbered list of what to do next."""
     if tasks:
         print("\nNext:")
     for number, task in enumerate(tasks, 1):
-        _print(f"  {number}. {task}")
+        for line in f"  {number}. {task}".split("\n"):
+            _print(line)
+
+
+def _print_next_steps(addition: Addition) -> None:
+    name, file, connection = addition.path.stem, addition.file, addition.connection
+    print_tasks(addition.tasks())
     if step := examples.profile_step(name, file, connection):
         print(f"\nUse it as a step:\n\n  - {file_writer.flow(step)}")
-    if file.application.get("maturity", "mock") != "real":
-        print()
-        _print(
-            f"This profile has not been run against the real {title}. Try it on a test account "
-            "before you rely on it."
-        )
+    addition.print_maturity()
     if file.records:
         option = "" if connection == name else f" --connection {connection}"
         print("\nOnce the credentials are stored, check the profile with reads from your account:")
