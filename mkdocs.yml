@@ -59,7 +59,6 @@ nav:
       - How-to guides: how-to/*
       - reference/testing.md
       - reference/replay.md
-      - reference/schema-checks.md
       - Replication: replication/*
       - sync.md
       - order-to-cash.md
