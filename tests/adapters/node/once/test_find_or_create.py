@@ -20,7 +20,8 @@ SAVE = """
 
 async def test_a_repeated_key_creates_one_record(shop):
     manual = (Path(__file__).parents[4] / "docs/extending/profiles.md").read_text()
-    steps = manual.partition("### Find or create\n\n```yaml\n")[2].partition("```")[0]
+    section = manual.partition("### Find or create\n")[2]
+    steps = section.partition("```yaml\n")[2].partition("```")[0]
     process = yaml.safe_load(f"molecule: 2\nprocess: job\ntrigger: {{type: manual}}\n{steps}{SAVE}")
     emails = ["a@x.test", "a@x.test", "b@x.test", "a@x.test", "old@x.test"]
     created = [{"id": 1, "email": "a@x.test"}, {"id": 2, "email": "b@x.test"}]
