@@ -16,7 +16,8 @@ OUTPUT_FIELDS: Final = {
         required=False,
     ),
     "into": Field.text(
-        "Document field that receives the output of every path, keyed by path name.",
+        "Document field that receives the output of every path, keyed by path name. A path's "
+        "output is a list if it has several documents, and null if it has none.",
         required=False,
     ),
 }

@@ -27,7 +27,11 @@ from molecule.model.errors import InvalidConfig
                 "Instead of `process`: expression for the name of each document's process.",
                 required=False,
             ),
-            "processes": Field.texts("The processes that `by` may name.", required=False),
+            "processes": Field.texts(
+                "The processes that `by` may name. They are deployed with the caller, and each "
+                "runs once with all its documents.",
+                required=False,
+            ),
             "into": Field.text(
                 "Document field that receives the result. By default, the result "
                 "replaces the document.",

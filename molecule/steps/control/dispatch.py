@@ -32,9 +32,10 @@ from molecule.model.records import due_times
                 "Input of the new execution. Default: the document.", required=False
             ),
             "wait": Field.boolean(
-                "Wait for the new execution without holding a worker slot, then output "
-                "its result or fail with its error. If false, the output is `{execution: "
-                "ID}`."
+                "Wait for the new execution without holding a worker slot, then output its result "
+                "or fail with its error. If false, the output is `{execution: ID}`. The wait "
+                "includes any time for which that execution is parked, so give its process a "
+                "`timeout`."
             ),
         },
         effect=None,

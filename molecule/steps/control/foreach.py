@@ -44,13 +44,15 @@ _AT_ONCE_MAX: Final = 1_000
             ),
             "batch": Field.choice(
                 "With `auto`, independent iterations run together, with the same results. Use "
-                "`never` if an API that the loop reads depends on the rows that the loop writes.",
+                "`never` if an API that the loop reads depends on the rows that the loop writes. "
+                "Also use it if a `catch` must run before the next document starts.",
                 ("auto", "never"),
                 default="auto",
             ).added_in("0.9.0"),
             "spread": Field.boolean(
                 "Distribute iterations across nodes, `concurrency` at a time. The parent "
-                "execution waits without holding a worker slot."
+                "execution waits without holding a worker slot. Choose `size` so that an "
+                "iteration takes at least a second."
             ),
         },
         paths=("steps",),

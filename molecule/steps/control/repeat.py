@@ -33,7 +33,8 @@ _DOUBLINGS_MAX: Final = 30
             "input": Field.choice(
                 "Input of each later iteration: the `original` documents, or the output of the "
                 "`previous` one. With `previous`, each document leaves the loop once it satisfies "
-                "`until`, and the loop ends when none is left.",
+                "`until`, and the loop ends when none is left. The documents then lose their "
+                "`$parent`.",
                 ("original", "previous"),
                 default="original",
             ),

@@ -21,7 +21,8 @@ from molecule.model.document import Document
         fields={
             "what": Field.choice(
                 "Whether to stop only the documents on this path, this process, or the whole "
-                "execution. The caller of a stopped process continues with what it has returned.",
+                "execution. The caller of a stopped process continues with what it has returned. "
+                "A stopped process does not run its `finally` steps.",
                 ("path", "process", "execution"),
                 default="path",
             ),

@@ -65,7 +65,8 @@ _REMOVED_IN_MEMORY_MAX: Final = 100_000
             ).as_key(),
             "max_deletes": Field.any(
                 "Number of removed documents, or percentage such as `10%`, above which the step "
-                "waits for approval before it outputs anything. Default: no limit.",
+                "waits for approval before it outputs anything. Default: no limit. A percentage "
+                "refers to the previous list, and allows at least 3 unless it is zero.",
                 required=False,
             ),
             "max_overwrites": Field.any(

@@ -51,7 +51,8 @@ _FOR_SUBMISSIONS: Final = (*_FOR_EVENTS, Action.PLAN, Action.COMPARE, Action.FIX
         effect=None,
         has_sides=True,
         errors=(
-            "A refused record does not fail the step. `permanent` (`unknown_field`): a side lacks "
+            "`data` (`unsynchronized`, `not_stored`): a write was refused, unanswered or ignored, "
+            "and the other records are written. `permanent` (`unknown_field`): a side lacks "
             "a mapped field. `data`: the input names an unknown record type or side. Otherwise, "
             "the error with which a side's list or connection failed."
         ),

@@ -31,7 +31,10 @@ _STATES: Final = {state.value.lower(): state.value for state in sorted(TERMINAL)
         search_terms=("finished", "chain"),
         summary="Start an execution whenever an execution of another process finishes.",
         fields={
-            "process": Field.text("Process to observe, in the same environment."),
+            "process": Field.text(
+                "Process to observe, in the same environment. Its volatile executions start "
+                "nothing."
+            ),
             "on": Field.texts(
                 "Final states of the observed executions that start this process: "
                 "`completed`, `failed`, `cancelled`. Default: all.",

@@ -66,8 +66,9 @@ day. It covers more than a year of a daily schedule.
         summary="Start an execution at each scheduled time.",
         fields={
             "cron": Field.text(
-                "Cron expression (minute, hour, day, month, weekday), such as `0 2 * * "
-                "1-5`. Set either `cron` or `every`.",
+                "Cron expression (minute, hour, day, month, weekday), such as `0 2 * * 1-5`. Set "
+                "either `cron` or `every`. As the day, `1W` is the first business day of the "
+                "month, `LW` the last, and `15W` the one nearest to the 15th.",
                 required=False,
             ),
             "every": Field.duration(
@@ -94,7 +95,7 @@ day. It covers more than a year of a daily schedule.
             ),
             "business_day": Field.choice(
                 "Move a `cron` time that falls on a weekend or on a date of `calendar` to the "
-                "`next` or `previous` business day.",
+                "`next` or `previous` business day. Runs that move to the same time fire once.",
                 tuple(_DIRECTIONS),
                 required=False,
             ),
