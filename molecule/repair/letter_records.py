@@ -1,5 +1,16 @@
 """Decide whether the dead letters of different executions stand for the same record.
 
+A dead letter closes in these cases:
+
+1. A newer input has an equal dead letter at the same step. Every owed write must have a key, or the
+   row must stay in its source until it is marked.
+2. A newer run that selects its rows in the same way has a dead letter with the same keys.
+3. A later execution has used all its `once_per` keys. If every run selects its rows in the same
+   way, the keys of the write log count too.
+
+The mark is not among the owed writes. Cases 2 and 3 exclude a key that depends on a response, and a
+write that a condition bypasses.
+
 Invariant: a record is named by the keys of all the writes that its dead letter owes. One key is not
 enough, because two orders may share the key of the step that creates their customer.
 """

@@ -1,4 +1,19 @@
-"""Repeat the lookups on which a failed step depends, because "not found" may be out of date."""
+"""Repeat the lookups on which a failed step depends, because "not found" may be out of date.
+
+A redrive starts at the earliest lookup whose result reaches the failed step, and leaves out the
+writes in between. The document cannot go back past these steps:
+
+* A step that replaces the document, or overwrites a field that is read on the way.
+* A block that the document has left, a wait, or a step that takes the whole list.
+* A write with `when`, `undo` or `verify.result`.
+
+It does not go back at all if an earlier step sets a variable or fills a cache, or if the failed
+request may have arrived.
+
+If a lookup decides whether a step creates a record, such failures are repaired one at a time. If a
+newer input may have created the record, the planner asks. With `options.track`, only inputs with
+the same business key count.
+"""
 
 from collections.abc import Iterator, Sequence
 

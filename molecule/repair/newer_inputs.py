@@ -2,6 +2,17 @@
 
 A `once_per` key names a record. So does the trigger's key or `track`, for an input of one message.
 
+A worker runs every later input through the version of the repair, without sending a request. For a
+`once_per` key, the planner asks if the newest input would cause another request, or would not reach
+the step. For the other names, it asks if that input has other values, unless `once_per` gives it a
+different key. Only those names count if the `once_per` key comes from a lookup or a response.
+
+If one input has different rows for a key, or the first values arrive again after a change, the
+order of arrival proves nothing. The planner looks for such resends from an hour before the oldest
+failure. If the key was already sent, it asks only if a later write without a key would get the old
+values. A file that is read in batches cannot be compared if a condition, a branch, a lookup or a
+response precedes the step.
+
 Invariant: without a person's answer, no stored input reaches a `once` step if a newer input for its
 record, or another row of the same input, differs from it.
 """

@@ -1,6 +1,20 @@
 """Keep a repair from putting old data over newer data, where the write log cannot.
 
 That concerns writes without a key, and newer writes whose keys the log does not have.
+
+The planner asks in these cases:
+
+* A write has no key, and a later execution or another row of the same input may have written its
+  record. A concurrency key, or `options.track` for single messages, narrows the search.
+* A message has a `key`, because its consumer sees only the order of publication. If the key is a
+  field of the input, only inputs with that key count.
+* The write log lacks a newer execution's records, because it used an earlier version's key or was
+  an exclusive load. A `source_version` avoids the question, unless the cluster keeps the versions
+  and the failed execution lacked the setting.
+* A newer document went to a statement without a key, which may have deleted the record.
+* A watched file's corrected line has the same key as another line of that file.
+* A manual process runs a script after a read with parameters, so its rows count as old as the
+  input, and a later run has written them. With `--overwrite`, they count as new.
 """
 
 from collections.abc import Iterable, Iterator

@@ -1,6 +1,10 @@
 """Compare the writes that stored rows would cause with those of a new read of their source.
 
 A worker lists both without sending them. Comparing writes ignores the columns that no target gets.
+
+The new read ignores cursors and bookmarks. A row is recognised by any key of its writes, or by the
+statement that marks it. Without those, it counts as changed only if a later row has kept its
+position.
 """
 
 from collections import Counter, defaultdict

@@ -1,5 +1,24 @@
 """Repair a process that reads its own source, whose failed runs may all hold the same records.
 
+One new run repairs all failed runs with the same input, if the source offers undelivered rows
+again. Without `once_per`, a run that has sent some rows is resumed first. A run with a cursor
+cannot be resumed, so the planner asks.
+
+Any other source may have different rows by now. If every write overwrites, or follows a query and
+has a key, a repair sends each failed run's stored rows, and leaves out what newer runs have
+written. If no later run has read other rows, it reads the source again after a deployment, a data
+error or a second failure. With other writes, it sends the rows of one run and asks about the
+others.
+
+A later run with the same input closes a failure if one of these facts is known:
+
+* The failed run did not advance its cursor, bookmark or `diff`.
+* Both runs have the same `read_digest` in their timelines.
+* The later run has replaced the whole target.
+* The failure owes only one write, and the later run has written that record.
+
+Any other failure stays open until a repair, which may accept the later run as its new read.
+
 Invariant: a repair sends stored rows to an unrepeatable write only if no other run may have sent
 them, and reads again only if no open failure has sent rows that the source still offers.
 

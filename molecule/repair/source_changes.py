@@ -3,6 +3,15 @@
 A row that a source no longer returns was either withdrawn, or belongs to an earlier period. Only a
 person knows which.
 
+The planner asks before a row that has changed, has left or cannot be compared reaches a `once`
+step, a step with `once_per`, a message or a `dispatch`. It also asks before it gives up a row that
+has left, unless saved progress or a whole replacement makes up for it. A row that a key shows to be
+delivered needs no answer.
+
+Rows that were mapped after a write's response are confirmed only by a read with exactly the same
+rows. A single record is compared only if a query or an HTTP request has read it in place of the
+input, before any write, and it was not mapped after a write's response.
+
 Invariant: without that person's answer, no stored row that a new read does not confirm reaches a
 step that cannot be taken back, and no failure is closed by a read that is known to lack its rows.
 If no comparison is possible, the plan asks too.

@@ -1,5 +1,10 @@
 """Decide about a stored input whose cancellation would never have reached its process.
 
+A watch gets no input for a deleted row, so its rows are read again, unless they are from a change
+table. A process that forwards records may never forward a cancellation, so the planner asks about
+an input from a queue or another execution. It only warns if `--rows current` has left out other
+records of that input.
+
 Invariant: such an input reaches a `once` step only after a new read, or a person's answer.
 """
 

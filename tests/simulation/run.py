@@ -89,7 +89,7 @@ def _parser() -> argparse.ArgumentParser:
         default=(),
         help=(
             "mutation test: disable the Raft safety checks for these findings of "
-            "docs/internals/consensus.md, such as 3 or 3,5"
+            "pysyncobj_adapter.py, such as 3 or 3,5"
         ),
     )
     parser.add_argument(

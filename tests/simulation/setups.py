@@ -25,7 +25,7 @@ from tests.simulation.world import Report, World
 _LIBRARY_ELECTION_S = 1.4
 _REPLICA_ELECTION_S = 0.6
 
-# The findings of docs/internals/consensus.md by number, each with the switch of its safety check.
+# The findings of pysyncobj_adapter.py by number, each with the switch of its safety check.
 GUARDS = {
     1: "durable_journal",
     2: "durable_before_sending",

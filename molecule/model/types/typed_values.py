@@ -5,6 +5,10 @@ it becomes an instance of a subclass of its own class, which compares, hashes an
 plain value. Bytes need no tag. Null, true and false cannot have one, so only the object or column
 that holds them knows their type.
 
+A tag is stored apart from the JSON, so digests and the API do not depend on it. Sandboxes see plain
+values, and so do plug-ins without `takes_tagged_values`. The fields that they leave unchanged get
+their types back.
+
 Invariant: `untagged` reverses `tagged`, and a tag takes precedence over the type of its column.
 """
 

@@ -4,6 +4,62 @@
 The library's clock, random source, journal and transport are replaced. Its snapshots, membership
 changes, pickling and sockets are never used. This module relies on private names, so it refuses to
 run with any other version of the library.
+
+Review each of these findings before you upgrade the library. Each describes the unmodified library,
+then the workaround, and other modules cite them by number. For findings 1 to 10 and 15, a mutation
+test disables the workaround and checks that the simulator detects a broken invariant. Findings 11
+to 14 have ordinary tests.
+
+1. The journal is not durable. It is never synced, has no checksums and is compacted in place.
+   Molecule uses its own append-only, checksummed segments, which also store terms and votes.
+   Recovery truncates a torn final write; that voter's vote then counts only in a unanimous election
+   until a leader has repaired its log. Any other corruption stops the node.
+2. Acknowledgements and votes are sent before the data is on disk. Molecule holds back each message
+   and client response until the journal position it depends on is synced. The leader counts only
+   its own synced entries towards a commit.
+3. Overlapping appends truncate matching entries, even applied ones, and each acknowledgement
+   rewinds the leader's next index. Molecule allows one unacknowledged append per follower and
+   matches responses by connection, term and message ID. Entries that match the leader's are never
+   truncated. If a link is lost during a large append, appends restart at 32 KB and double while
+   they are answered quickly, so that a follower also catches up over a slow link.
+4. A deposed leader can commit its own unreplicated entries while it catches up by snapshot, and
+   report success for a write that is then lost. Molecule caps an incoming commit index at the last
+   entry known to match the leader's log.
+5. Acknowledgements carry no term, and votes are counted per message. Molecule tags each message
+   with its sender, term and connection, and drops stale and duplicate messages. No message survives
+   a reconnect.
+6. There is no pre-vote, and a candidate with a higher term ignores a healthy leader indefinitely.
+   Molecule runs a pre-vote first. Voters that recently heard from a leader refuse to vote, except
+   during a leadership transfer. A leader that learns of a higher term adopts it and stands for
+   election again.
+7. Heartbeats depend on appends, so a slow disk causes elections. Molecule's leader sends
+   keep-alives separately, and followers answer them without waiting for the disk.
+8. An isolated leader keeps leading for 30 s. In Molecule, it steps down 600 ms after a majority
+   last responded. A linearizable read waits for a majority to answer a keep-alive sent after the
+   read arrived. There is no leader lease.
+9. Membership changes are unsafe. Several can be uncommitted at once, a restart forgets them, and a
+   new voter counts immediately. Molecule stores the member list in its journal and changes one
+   member at a time. A joining node is a learner until it has caught up.
+10. A restart can discard the journal after a crash between saving a snapshot and compacting.
+    PySyncObj only logs a corrupt snapshot. Molecule's own snapshot loader keeps every entry after
+    the snapshot. A received snapshot is installed with one atomic rename, and only if it is newer
+    than the commit index.
+11. Messages and snapshots use pickle, so a peer could run code or inject commands. Molecule's
+    transport carries only the message types it needs, commands are opaque bytes, and the library's
+    access to pickle is disabled.
+12. A command that raises an exception is retried forever, and all committed entries are applied in
+    one tick. Molecule queues the entries, applies them in slices of a few milliseconds, and returns
+    a result even for an invalid command.
+13. Followers learn of a commit only with the next message. Molecule's leader sends each new commit
+    index immediately.
+14. A forwarded command can be reported as failed although it was logged, if the leader changes.
+    Molecule reports that outcome as unknown. Commands that are resent automatically are safe to
+    repeat, typically through an ID or a compare-and-set.
+15. Several nodes can believe that they lead. In Molecule, an elected node leads only after it
+    commits a claim to a new epoch. The state machine rejects leader commands from older epochs.
+
+The library also batches on a timer, which adds latency, or not at all, which limits throughput.
+Molecule sends entries immediately, and batches only those that arrive while an append is in flight.
 """
 
 import _socket

@@ -1,7 +1,7 @@
 """Membership change requests, and their validation against the current configuration.
 
 This module builds the new configuration, and the replica proposes it. See
-docs/internals/consensus.md, finding 9.
+`pysyncobj_adapter.py`, finding 9.
 
 Invariants: each change is committed before the next is proposed; a joining node starts as a
 learner; the live voters always form a majority.

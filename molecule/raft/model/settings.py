@@ -78,7 +78,7 @@ class RaftLimits:
 
 @dataclass(frozen=True, slots=True)
 class Guards:
-    """One switch for the workaround of each PySyncObj finding in docs/internals/consensus.md.
+    """One switch for the workaround of each PySyncObj finding in `pysyncobj_adapter.py`.
 
     Turning a switch off restores the library's own behaviour. Only the simulator does so, to prove
     that it detects the resulting bug.

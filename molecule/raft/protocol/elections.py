@@ -2,7 +2,7 @@
 
 The core counts and persists votes. This module decides when the core campaigns (only after winning
 a pre-vote), which vote requests reach it, and which responses count. See
-docs/internals/consensus.md, findings 1, 5 and 6.
+`pysyncobj_adapter.py`, findings 1, 5 and 6.
 """
 
 from dataclasses import dataclass, field

@@ -4,7 +4,7 @@ Keep-alives do not wait for the disk, but they stop when a sync takes longer tha
 timeout, so a node with a hung disk counts as dead. The leader sends them in numbered rounds. A
 round that a majority answered proves leadership at the time the round started. Every follower
 receives every round, but in an idle cluster the followers take turns to answer. See
-docs/internals/consensus.md, findings 7 and 8.
+`pysyncobj_adapter.py`, findings 7 and 8.
 """
 
 import math

@@ -128,7 +128,7 @@ class LeaderRole:
     def _announce_commit(self, now: float) -> None:
         """Send each peer the commit index, up to the entries sent to it, unless it was announced.
 
-        See docs/internals/consensus.md, finding 13.
+        See `pysyncobj_adapter.py`, finding 13.
         """
         for peer in self.context.others:
             if peer in self.context.standby_learners:

@@ -1,7 +1,7 @@
 """Log replication (AppendEntries), with at most one append in flight per follower.
 
 The core matches logs and advances indexes. This module decides which appends and responses reach
-it. See docs/internals/consensus.md, findings 3 and 4.
+it. See `pysyncobj_adapter.py`, findings 3 and 4.
 
 Invariant: a follower never truncates entries that match the leader's, and commits only entries that
 it knows to match.
@@ -273,7 +273,7 @@ class LogReplication:
         """Return the highest committed index that was sent to `peer`, unless it was announced.
 
         The result is also None if `peer` is not a member. New commit indexes are sent immediately
-        (docs/internals/consensus.md, finding 13), without waiting for the response to an append in
+        (`pysyncobj_adapter.py`, finding 13), without waiting for the response to an append in
         flight. That is safe because the follower caps the index at the last entry it knows to
         match.
         """

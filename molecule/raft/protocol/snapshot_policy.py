@@ -1,7 +1,7 @@
 """Decide which followers need a snapshot, and which received snapshots to install.
 
 The snapshot data itself is transferred outside the replica. See
-docs/internals/consensus.md, finding 10.
+`pysyncobj_adapter.py`, finding 10.
 """
 
 from collections.abc import Callable, Iterable

@@ -3,6 +3,9 @@
 The worker arranges the rows (`molecule/model/sync/link_layout.py`), so that a voter does no work
 for each link.
 
+Reads need no commit: a run's first read waits for the leader's commit index, and later ones only if
+the replica has another revision.
+
 Invariant: only one running attempt changes a record type, and only from its current revision.
 """
 

@@ -3,6 +3,9 @@
 An attempt normally claims its records before each request, which costs a commit. If no other work
 can concern them, it is *exclusive*, and reports them with a commit that it needs anyway.
 
+An exclusive load lists only its first 1,000 records. It starts to claim at its first bad row, or
+within a second after other work has arrived.
+
 Invariant: no claim is granted while an exclusive attempt may have written its records.
 """
 

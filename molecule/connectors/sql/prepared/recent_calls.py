@@ -1,4 +1,8 @@
-"""Decide which calls are frequent enough to be worth preparing."""
+"""Decide which calls are frequent enough to be worth preparing.
+
+A call qualifies if its worker repeats it within a minute. A process with an HTTP listener prepares
+its queries, inserts and upserts in their first call, and again every 20 minutes.
+"""
 
 import time
 from collections.abc import Hashable

@@ -1,6 +1,17 @@
 """Decide whether an execution keeps the turn of its record while it waits.
 
 It usually gives the turn up, because the write log leaves out a write that has become outdated.
+
+It keeps the turn in two cases:
+
+1. A later write cannot be left out. An execution with one record then keeps it while it waits for a
+   timer, a signal or a person.
+2. A later step publishes a message with a key, or cannot name its records. Every execution then
+   keeps it, also a list and one that waits for another execution. In such a process, and in one
+   that fills a staging table, so does an execution that is parked or waits for a record in doubt.
+
+No turn is kept in a process that has a scheduled write or sends a signal, because its next input
+may end the wait. Case 2 also excludes a process that may wait for a `dispatch` to itself.
 """
 
 from typing import Final

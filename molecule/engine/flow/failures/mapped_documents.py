@@ -3,6 +3,18 @@
 A cursor or a moved file does not return them again. Work that nothing has disturbed does not pay
 for storing them, and a long list is never stored, so a new owner may lack them.
 
+A redrive uses the row if the mapping has changed, or if a lookup needs its fields. It starts after
+the last of these steps:
+
+* A read, `split` or script.
+* `dedup`, `diff`, a wait, or a step that takes the whole list, other than `filter` and `sort`.
+* A write whose result is used, that has `when`, `undo` or `verify.result`, or that is in a block
+  which the document has left.
+
+The row is not kept if a write precedes the failed step on one path of a `decision` or `route` after
+the mapping. It can also be lost when the execution changes worker, because checkpoints hold it only
+for a short list in which a document has failed or waits.
+
 Invariant: a redrive that starts at the place of its stored row gets that row.
 """
 
