@@ -46,7 +46,8 @@ _PROPERTIES: Final = ("subject", "correlation_id", "reply_to", "group_id")
             ),
             "address": Field.template(
                 "Address in the broker's own syntax, such as the `reply_to` of a received "
-                "message, instead of a queue or topic.",
+                "message, instead of a queue or topic. Use it only for replies: Artemis creates "
+                "an unknown address as a topic without subscribers, which loses the message.",
                 required=False,
             ),
             **sdk.CONTENT,

@@ -29,7 +29,8 @@ _POLL_S: Final = 5
             "topic": Field.text("Topic to subscribe to, instead of a queue.", required=False),
             "subscription": Field.text(
                 "Name of the topic's durable subscription. Default: derived from the "
-                "environment and process names.",
+                "environment and process names. Set it and `client_id` if the process may be "
+                "renamed.",
                 required=False,
             ),
             "client_id": Field.text(

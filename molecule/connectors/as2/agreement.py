@@ -28,12 +28,15 @@ FIELDS: Final = {
         default="signed",
     ),
     "receipt_url": Field.text(
-        "URL at which the partner reaches your listener. If set, receipts are asynchronous.",
+        "URL at which the partner reaches your listener. If set, receipts are "
+        "asynchronous. A process with `as2.listen` on this connection must receive "
+        "them.",
         required=False,
     ),
     "receipt_timeout": Field.duration(
         "The step waits three times this long for an asynchronous receipt. With "
-        "`effect: idempotent`, it resends after each period.",
+        "`effect: idempotent`, it resends after each period. A step with `undo` waits "
+        "at most for its `timeout`.",
         default="10m",
     ),
     "require_signature": Field.boolean("Refuse messages that are not signed.", default=True),

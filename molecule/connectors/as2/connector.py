@@ -39,12 +39,17 @@ _HTTP_ADDRESSES: Final = (
 _ADDRESSES: Final = {
     "base_url": Field.text("URL at which the partner receives messages.", required=False),
     "partner_receipt_url": Field.text(
-        "URL for the asynchronous receipts that the partner requests. Default: the URL in the "
-        "request, which must have the scheme, host and port of `base_url`, or the next port.",
+        "URL for the asynchronous receipts that the partner requests. Default: the URL "
+        "in the request, which must have the scheme, host and port of `base_url`, or "
+        "the next port. Delivery is tried for a day, and pauses for 30 minutes after a "
+        "rejected password. While 200 receipts are outstanding, further messages get "
+        "503.",
         required=False,
     ),
     "identity": Field.credential(
-        "Your RSA certificates and their private keys, in one PEM string.", sent=False
+        "Your RSA certificates and their private keys, in one PEM string. Without it, "
+        "receipts are unsigned.",
+        sent=False,
     ),
     "partner_certificate": Field.credential(
         "The partner's RSA certificates, in one PEM string.", sent=False

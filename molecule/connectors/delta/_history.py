@@ -1,4 +1,7 @@
-"""Read which files a table's earlier versions use, and delete expired log entries."""
+"""Read which files a table's earlier versions use, and delete expired log entries.
+
+Log entries expire in `delta.maintain`, in a compaction, and after every 500th commit.
+"""
 
 import re
 from collections.abc import Iterator

@@ -1,5 +1,8 @@
 """Read one Delta table, and commit plans to it.
 
+New tables have Snappy compression and classic checkpoints, and neither deletion vectors nor column
+mapping, so that older engines can read them.
+
 Invariant: an effect key is committed at most once. A commit records it as a transaction id, and is
 based on a version that lacks it. An append may follow later versions, each of which the library
 checks for the id. Any other commit must directly follow its version, or it starts again.

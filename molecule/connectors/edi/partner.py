@@ -100,7 +100,8 @@ def _optional(doc: str) -> Field:
                 "Lowest control number to send.", default=1, minimum=1, maximum=CONTROL_NUMBER_MAX
             ),
             "history": Field.integer(
-                "Exchanges to keep in each direction. Duplicates are recognized among them.",
+                "Exchanges to keep in each direction. Duplicates are recognized among them. "
+                "Each takes about 400 bytes in the key table `edi_exchanges`.",
                 default=500,
                 minimum=10,
                 maximum=20_000,
@@ -112,8 +113,10 @@ def _optional(doc: str) -> Field:
                 required=False,
             ),
             "characters": Field.choice(
-                "Characters that sent messages may contain. `standard` refuses line breaks, other "
-                "control characters, and those outside the partner's character set.",
+                "Characters that sent messages may contain. `standard` refuses line breaks, "
+                "other control characters, and those outside the partner's character set. For "
+                "X12, that set is printable ASCII or `charset`. For EDIFACT, it is that of the "
+                "syntax.",
                 ("standard", "any"),
                 default="standard",
             ),

@@ -42,7 +42,8 @@ _OPERANDS: Final = {
             "object": OBJECT,
             "filters": Field.template(
                 "Up to five conditions that must all hold, each written as `{propertyName, "
-                "operator}` with its `value`, `values` or `highValue`.",
+                "operator}` with its `value`, `values` or `highValue`. `IN` and `NOT_IN` "
+                "compare like `EQ`: they ignore the case of strings, but not of enumerations.",
                 required=False,
             ),
             "text": Field.template("Text to find in the searchable properties.", required=False),

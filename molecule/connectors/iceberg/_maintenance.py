@@ -1,5 +1,8 @@
 """Compact small files, expire snapshots, and delete the files that no snapshot uses.
 
+About every tenth write compacts and expires. Once an hour, a write deletes the unused files that
+are more than a day old.
+
 Invariant: a file is deleted only if Molecule wrote it for this table, and no snapshot uses it.
 """
 

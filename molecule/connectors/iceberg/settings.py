@@ -17,8 +17,9 @@ CATALOG_FIELDS: Final = {
     ).only_for(catalog="http*"),
     "namespace": sdk.Field.text("Namespace of tables whose name has none.", default="default"),
     "catalog_auth": sdk.Field.choice(
-        "Authentication of a REST catalog. Defaults to `oauth2` if `client_id` is set, and "
-        "otherwise to `bearer`.",
+        "Authentication of a REST catalog. Defaults to `oauth2` if `client_id` is set, "
+        "and otherwise to `bearer`. `sigv4` needs `client_id` and `region`. For "
+        "`google`, `token_url` is the key file's `token_uri`.",
         ("bearer", "oauth2", "sigv4", "google"),
         required=False,
     ).only_for(catalog="http*"),
@@ -42,7 +43,10 @@ CATALOG_FIELDS: Final = {
         "Headers of each request to a REST catalog. Not for secrets."
     ).only_for(catalog="http*"),
     "vended_credentials": sdk.Field.boolean(
-        "Access each table's files with temporary credentials from the REST catalog."
+        "Access each table's files with temporary credentials from the REST catalog. "
+        "They replace `credential`, but not `url`, `region` or `endpoint`. The write "
+        "that creates a table must finish before they expire. Remote signing is not "
+        "supported."
     ).only_for(catalog="http*"),
 }
 _SQLITE: Final = "sqlite:///"

@@ -67,8 +67,9 @@ _REFUSED: Final = frozenset({"AE", "AR", "CE", "CR"})
                 default="auto",
             ),
             "ack_wait": Field.duration(
-                "Time to wait for a reply that may never come: one that follows a CA, or one that "
-                "is requested only for errors.",
+                "Time to wait for a reply that may never come: one that follows a CA, or one "
+                "that is requested only for errors. If none comes, the step succeeds, unless "
+                "`ack_mode: strict` expects one.",
                 default="5s",
             ),
             "receiver_deduplicates": Field.boolean(

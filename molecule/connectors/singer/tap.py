@@ -37,7 +37,8 @@ _BACKOFF_S: Final = (0, 15, 60, 300, 900)
             ),
             "every": sdk.Field.duration("Time from the end of a sync to the next.", default="1h"),
             "batch": sdk.Field.integer(
-                "Maximum number of records in an execution.",
+                "Maximum number of records in an execution. For a large load, 10,000 is faster. "
+                "The tap waits while 16 executions are unfinished.",
                 default=1_000,
                 minimum=1,
                 maximum=10_000,

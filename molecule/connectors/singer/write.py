@@ -26,8 +26,10 @@ _CHUNK_BYTES: Final = 256 * 1024
             "stream": sdk.Field.template("Name of the stream, which is usually the table or file."),
             "key_properties": sdk.Field.texts("Fields of the primary key.", required=False),
             "schema": sdk.Field.schema(
-                "Name of a schema to which each record is converted, or a JSON Schema that is only "
-                "passed on. By default, it follows from the fields' types and values."
+                "Name of a schema to which each record is converted, or a JSON Schema that is "
+                "only passed on. By default, it follows from the fields' types and values. "
+                "Untyped whole numbers are declared as `number`. A target may round a value to "
+                "fit an existing column."
             ),
         },
         effect=None,

@@ -33,7 +33,10 @@ def _server(settings: Config) -> list[sdk.Destination]:
         search_terms=("cifs", "samba", "unc", "nas", "network drive"),
         summary="A folder on a Windows or Samba share.",
         fields={
-            "root": Field.text(r"UNC path of the folder, such as `\\files\finance\inbox`."),
+            "root": Field.text(
+                "UNC path of the folder, such as `\\\\files\\finance\\inbox`. `//host/share` and "
+                "`smb://host/share` work too. In YAML, do not put backslashes in double quotes."
+            ),
             "port": Field.integer(
                 "Port of the server.", default=_PORT, minimum=1, maximum=_PORT_MAX
             ),

@@ -20,7 +20,9 @@ _SUMMARY_LENGTH: Final = 120
         fields={
             "statement": sdk.Field.text("SELECT, SHOW or DESCRIBE, with `:name` placeholders."),
             "parameters": sdk.Field.mapping(
-                "Map of placeholder names to expressions.", required=False
+                "Map of placeholder names to expressions. A list or an object is sent as JSON "
+                "text, for `PARSE_JSON(:name)`.",
+                required=False,
             ),
         },
         connection=True,

@@ -11,7 +11,11 @@ from molecule.sdk import warehouses
         example=warehouses.Write.example("snowflake.write"),
         title="Write a Snowflake table",
         fields={
-            "partition_by": sdk.Field.texts("Clustering key of a new table.", required=False),
+            "partition_by": sdk.Field.texts(
+                "Clustering key of a new table. Snowflake charges for clustering, so use it "
+                "only for very large tables.",
+                required=False,
+            ),
         },
     ),
 )

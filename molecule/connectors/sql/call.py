@@ -62,9 +62,11 @@ _NAME_PARTS_MAX: Final = 2
             ),
             "rows": ROWS,
             "results": Field.choice(
-                "With `first`, the result is the first result set, or else the output parameters. "
-                "With `all`, it is one row whose field `results` lists every result set, "
-                "followed by the output parameters as a set of one row.",
+                "With `first`, the result is the first result set, or else the output "
+                "parameters. With `all`, it is one row whose field `results` lists every result "
+                "set, followed by the output parameters as a set of one row. A PostgreSQL "
+                "`refcursor` is a result set, unless it is `WITH HOLD`. On SQL Server, each row "
+                "of the first set also gets the output parameters.",
                 ("first", "all"),
                 default="first",
             ),

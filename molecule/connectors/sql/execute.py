@@ -52,7 +52,11 @@ _NAMING_ROWS_MAX: Final = 100
         main_fields=("parameters", "exactly_once"),
         summary="Run a statement for each document.",
         fields={
-            "statement": Field.text("SQL statement with `:name` placeholders."),
+            "statement": Field.text(
+                "SQL statement with `:name` placeholders. The row of a `RETURNING` or `OUTPUT` "
+                "clause or of a `CALL` is added to the document, but not that of a `SELECT`. "
+                "With `output`, the result is the count `rows` and the list `returned`."
+            ),
             "parameters": Field.mapping("Map of placeholder names to expressions.", required=False),
             "exactly_once": EXACTLY_ONCE,
             IF_INCOMPLETE: Field.choice(

@@ -37,7 +37,11 @@ from molecule.model.types.field_types import NO_TYPES, FieldTypes, item_type, ne
         search_terms=("enrich", "cross-reference", "select"),
         summary="Look up a row for each document, or for each item of a list, in few queries.",
         fields={
-            "statement": Field.text("SQL query for one key, with `:name` placeholders."),
+            "statement": Field.text(
+                "SQL query for one key, with `:name` placeholders. Keys are sent one by one if "
+                "it cannot be a subquery, or if `ORDER BY` returns several rows for a key, so "
+                "add `LIMIT 1`."
+            ),
             "parameters": Field.mapping("Map of placeholder names to expressions.", required=False),
             "each": Field.expression(
                 "Expression for a list. `parameters` then read each item, and the result is a "

@@ -61,7 +61,9 @@ _NO_PARENT: Final = "`where` had no value, so nothing was deleted"
             ),
             "children": Field.expression(
                 "Expression for all rows of a parent, if each document is one parent. Use it "
-                "with `where`, instead of `values`.",
+                "with `where`, instead of `values`. A parent's last occurrence wins. An empty "
+                "list deletes its rows, and a missing one is an error. A parent with an invalid "
+                "row keeps its old rows.",
                 required=False,
             ),
             "if_empty": Field.choice(

@@ -2,6 +2,8 @@
 
 Each row has its key's number, so only the database compares keys, with its own collations.
 
+A query holds up to 4,000 keys on PostgreSQL, and up to 100 elsewhere.
+
 Invariant: a key gets the rows that the query would return for that key alone.
 """
 

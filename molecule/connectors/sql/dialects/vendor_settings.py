@@ -10,9 +10,12 @@ from molecule.model.errors import InvalidConfig
 
 _SQLSERVER: Final = {
     "login": Field.choice(
-        "SQL Server only. `kerberos` is a Windows login with the node's Kerberos ticket. "
-        "`entra_service_principal` takes the URL's user as the client ID and `password` as its "
-        "secret. `entra_managed_identity` uses the node's Azure identity. Defaults to a SQL login.",
+        "SQL Server only. `kerberos` is a Windows login with the node's Kerberos "
+        "ticket. `entra_service_principal` takes the URL's user as the client ID and "
+        "`password` as its secret. `entra_managed_identity` uses the node's Azure "
+        "identity. Defaults to a SQL login. Kerberos needs a ticket from `kinit` and "
+        "the server's full DNS name. For a user-assigned identity, the URL's user is "
+        "its client ID. NTLM is not supported.",
         ("kerberos", "entra_service_principal", "entra_managed_identity"),
         required=False,
     ),

@@ -36,9 +36,11 @@ from molecule.model.types.field_types import is_binary
 
 FIELDS: Final = {
     "cursor": Field.text(
-        "Result column for an incremental load: a timestamp, date, number or `rowversion` that "
-        "grows with every change. The step then outputs only the rows that are new or have "
-        "changed since the last completed execution.",
+        "Result column for an incremental load: a timestamp, date, number or "
+        "`rowversion` that grows with every change. The step then outputs only the rows "
+        "that are new or have changed since the last completed execution. On MariaDB "
+        "and SQL Server, later loads keep an `ORDER BY` only as far as it names "
+        "selected columns.",
         required=False,
     ),
     **saved_cursors.FIELDS,

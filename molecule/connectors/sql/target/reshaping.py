@@ -1,5 +1,8 @@
 """Drop and retype columns and change the primary key, as part of a reload.
 
+PostgreSQL alters the table in the reload's transaction, and SQLite creates it again there. MySQL
+and MariaDB load a copy, and swap the two with `RENAME TABLE`.
+
 Invariant: only columns that Molecule created are changed, and no view or trigger is dropped.
 """
 

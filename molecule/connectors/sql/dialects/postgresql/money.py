@@ -1,4 +1,7 @@
-"""Write amounts for the type `money`, whose parser skips thousands separators anywhere."""
+"""Write amounts for the type `money`, whose parser skips thousands separators anywhere.
+
+A column accepts the server's own form or a plain number. Text such as `12,50` is refused.
+"""
 
 import re
 from dataclasses import dataclass

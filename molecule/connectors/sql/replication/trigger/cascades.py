@@ -1,5 +1,8 @@
 """Read the rows again that a foreign key may have changed without an entry in the log.
 
+The whole table is read, unless the foreign key is one unchanged integer column at the cascade's
+first level. Up to 250,000 rows are compared with the target, and more are written without that.
+
 Invariant: such a read is submitted after all earlier changes of its table, once the cascade is
 visible. Until then, the stored position of the log precedes the cascade.
 """

@@ -2,6 +2,10 @@
 
 A mask would then let the renamed column through, and a filter would remove every row. A column that
 a table never had proves nothing, because one step may serve tables with different columns.
+
+If a masked column is renamed and another takes its name, other steps follow the name. Outside
+PostgreSQL, the swap is missed if the migration also moves, drops or retypes columns, or adds the
+old name directly after the renamed column.
 """
 
 from collections.abc import Iterable, Iterator

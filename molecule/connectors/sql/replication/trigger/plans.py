@@ -1,4 +1,10 @@
-"""Choose how a table is kept current, given its columns and the trigger's method."""
+"""Choose how a table is kept current, given its columns and the trigger's method.
+
+A table is loaded in full if its primary key is missing, or if a key column is excluded, held,
+dropped or computed. With `cursor`, so is one whose cursor column is missing, excluded, hashed or
+held. With `cdc`, so is a system-versioned table of MariaDB, and a PostgreSQL table that is
+unlogged, has a deferrable or generated key or no replica identity, or hides rows from the user.
+"""
 
 import hashlib
 from dataclasses import dataclass, field, replace

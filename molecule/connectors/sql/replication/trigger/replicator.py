@@ -3,6 +3,10 @@
 Changes wait in memory while their table has an open execution, so a slow target gets fewer and
 larger commits.
 
+After five minutes, or once all tables have 16 MB, they are queued in the cluster. A slow target
+with 50 queued executions delays the other tables. A failing one does not, and is loaded again once
+it has 100. A failed table is read again after five seconds to 15 minutes.
+
 Invariant: the stored position of the log precedes every buffered change, and is committed only
 after the states of all tables.
 """

@@ -21,7 +21,8 @@ from molecule.model.runtime.replicated_tables import SQL_REPLICATE
         fields={
             "tables": Field.texts(
                 "Patterns of table names, such as `*` or `sales.order*`. A pattern that starts "
-                "with `!` leaves tables out."
+                "with `!` leaves tables out. Patterns ignore case, and can contain `?` and "
+                "`[a-z]`. One without a dot selects from the default schema."
             ),
             "method": Field.choice(
                 "How to find changes after the first load: `full` loads all rows again, `cursor` "
@@ -34,7 +35,8 @@ from molecule.model.runtime.replicated_tables import SQL_REPLICATE
             ),
             "lookback": incremental.FIELDS["lookback"],
             "exclude": Field.texts(
-                "Patterns of the columns to leave out, such as `customers.ssn` or `*.password`.",
+                "Patterns of the columns to leave out, such as `customers.ssn` or `*.password`. "
+                "Their form is `COLUMN`, `TABLE.COLUMN` or `SCHEMA.TABLE.COLUMN`.",
                 required=False,
             ),
             "hash": Field.texts(
