@@ -32,7 +32,6 @@ USES_DATABASE = re.compile(r"type: sql\.|connector: sql\b")
 SECRETS = {
     "crm-token": "crm-4f1c9a7e",
     "db-password": PASSWORD,
-    "erp-secret": "erp-b83d02c5",
     "slack-webhook": "/T0/B0/x91",
 }
 """The values that the reader enters at the prompt of `credential set`."""

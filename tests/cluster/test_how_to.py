@@ -5,7 +5,6 @@ A guide that uses a database runs on SQLite and on PostgreSQL, with the same ass
 
 import ast
 import asyncio
-import base64
 import copy
 import csv
 import json
@@ -41,10 +40,7 @@ from tests.unit.rehearsal.test_common_steps import SNIPPETS
 pytestmark = [pytest.mark.slow, pytest.mark.server]
 
 COMPLETIONS = Path(__file__).with_name("how_to_completions")
-ACCESS_TOKEN = "access-77e0d1b4"
 RESPONSES = {
-    "/token": (200, {"access_token": ACCESS_TOKEN, "token_type": "Bearer", "expires_in": 3600}),
-    "/stock/tea": (200, {"available": 12}),
     "/products": (
         200,
         {
@@ -68,11 +64,7 @@ SHOP_ORDERS = [
         "line_items": [{"id": 3, "sku": "pot", "quantity": 1}],
     },
 ]
-AUTHORIZATION = {
-    "/contacts/7": f"Bearer {SECRETS['crm-token']}",
-    "/token": "Basic " + base64.b64encode(f"molecule:{SECRETS['erp-secret']}".encode()).decode(),
-    "/stock/tea": f"Bearer {ACCESS_TOKEN}",
-}
+AUTHORIZATION = {"/contacts/7": f"Bearer {SECRETS['crm-token']}"}
 
 
 class MockApi(BaseHTTPRequestHandler):
@@ -87,7 +79,7 @@ class MockApi(BaseHTTPRequestHandler):
                 response.update(json.loads(body))
         if self.headers.get("Authorization") != AUTHORIZATION.get(self.path):
             status, response = 401, {}
-        elif self.command != "GET" and self.path != "/token":
+        elif self.command != "GET":
             documents = [json.loads(body)] if body else []
             self.server.writes.append((self.command, self.path, *documents))
         content = json.dumps(response).encode()

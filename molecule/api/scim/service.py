@@ -1,6 +1,9 @@
 """Serve SCIM requests by reading resources from the node process and sending changes to it.
 
 Filters and patches are evaluated here, in threads, so that they never delay a node's heartbeats.
+
+A filter is fast if it requires an `id`, `externalId`, `userName` or group name with `eq`. A
+discarded standard attribute, such as `manager`, has no value in it.
 """
 
 import asyncio

@@ -1,5 +1,8 @@
 """Send one caller's reads and actions to the hub and to its sites, concurrently.
 
+With more than eight sites, a site is not asked for failures if a report of the last 4 seconds shows
+none, and is not awaited if it has been silent for 15 seconds.
+
 Invariant: each call takes the path of a request that names its cluster, so it is authorized,
 audited and filtered in the same way.
 """

@@ -1,5 +1,8 @@
 """On a site's leader, accept the hub's offer of a bundle and give the nodes their turns.
 
+The leader's turn is the last. Each server checks the signature, and restarts its node with an
+upgraded copy of the program.
+
 Invariant: a node gets its turn only while all nodes are healthy and have the bundle, and after the
 previous node has succeeded. The turn is replicated, because the leader itself restarts.
 """

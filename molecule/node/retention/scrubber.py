@@ -3,6 +3,11 @@
 The scrubber is level-triggered: it compares the requests in the state with its own last report.
 Every phase can be repeated, so a scrub that a crash interrupts simply starts again.
 
+A scrub waits for backups, snapshot transfers, long queries and the log archive. Equal documents
+share a file, which stays while an execution from the same hour runs. The input of a rejected or
+duplicate submission, a signal's payload, and what a trigger has submitted more than once stay for
+`document_pin_ms` of uptime, because a delayed request could still refer to them.
+
 Invariant: the previous storage key is discarded only after every file has been rewritten.
 """
 

@@ -2,6 +2,8 @@
 
 The ID names the compared versions and the worst verdict. It leaves out the counts, because
 executions keep arriving between a refusal and the request that accepts it.
+
+From best to worst, the verdicts are `incomplete`, `different` and `failing`.
 """
 
 from collections.abc import Mapping

@@ -150,3 +150,19 @@
   snippet: all
   input: [{id: 1}]
   expect: {answer: {status: 200, body: {count: 1, items: [{id: 1}]}}}
+- name: routes each parcel down its first matching path
+  snippet: choose
+  input:
+    - {id: 1, country: DE, kilos: 80}
+    - {id: 2, country: DE, kilos: 2}
+    - {id: 3, country: US, kilos: 2}
+  answers: {freight: {status: 200}, road: {status: 200}, air: {status: 200}}
+  expect:
+    sent:
+      freight: [{id: 1, country: DE, kilos: 80}]
+      road: [{id: 2, country: DE, kilos: 2}]
+      air: [{id: 3, country: US, kilos: 2}]
+- name: copies a column of a lookup table
+  snippet: country
+  input: [{code: DE}]
+  expect: {documents: [{code: DE, country: Germany}]}

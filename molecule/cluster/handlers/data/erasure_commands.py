@@ -3,6 +3,8 @@
 A node finds the data, because only its state store knows the history. The command names the data
 without quoting it.
 
+The remaining records of a partly erased input could get each other's effect keys in a retry.
+
 Invariant: erasure keeps whatever stops an effect from repeating. Idempotency keys and claims stay
 as digests, and an execution is not erased while a retry of it runs.
 """

@@ -1,5 +1,7 @@
 """Decide which requests are recorded in the audit log, and when.
 
+After 20 denied changes, a node may accept only one such request per minute from that actor.
+
 Invariant: an authenticated change starts only after its `started` record is committed, so a node
 that dies midway leaves that record without an outcome. An anonymous caller must not be able to
 cause commits, so a sign-in is recorded afterwards, before the caller receives the session. A

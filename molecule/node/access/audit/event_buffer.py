@@ -1,5 +1,7 @@
 """Hold audit events until they are committed, and aggregate those that can arrive in floods.
 
+Repeated denials and read-only tool calls share a record, as do most denials after a burst of 200.
+
 Invariant: every event is counted, but a flood yields a bounded number of records per minute.
 """
 
