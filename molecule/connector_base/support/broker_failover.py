@@ -14,8 +14,8 @@ from molecule.model.errors import InvalidConfig, StepError
 
 FAILOVER_SERVERS: Final = Field.texts(
     "Other addresses of the same broker or cluster, each as `HOST:PORT`. If one "
-"address does not answer, the next is tried with the same user and TLS "
-"settings. An outbound allow list must contain all of them.",
+    "address does not answer, the next is tried with the same user and TLS "
+    "settings. An outbound allow list must contain all of them.",
     required=False,
 )
 """The connection field `failover_servers`."""

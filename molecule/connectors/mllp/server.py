@@ -1,4 +1,7 @@
-"""Accept MLLP connections, and answer the frames of each connection one at a time."""
+"""Accept MLLP connections, and answer the frames of each connection one at a time.
+
+A node that is stopped waits up to two seconds to acknowledge the messages that are arriving.
+"""
 
 import asyncio
 import socket
