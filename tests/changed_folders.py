@@ -1,6 +1,11 @@
 """Order test files by how recently their packages were changed.
 
 Folders decide instead of imports, because the component registry imports nearly every module.
+
+The changed packages take turns to add one test file each, most recent first, until their times in
+`tests/durations.txt` reach 300 seconds. An unlisted file counts as 60, and a file over 100 runs
+only in `.ci/run all` and `.ci/run slow`. A merge counts as one commit, and uncommitted changes do
+not count. In a shallow clone or an archive, every package counts as changed.
 """
 
 import hashlib

@@ -1,4 +1,8 @@
-"""Typical executions do no more work than their budget, counted without a clock."""
+"""Typical executions do no more work than their budget, counted without a clock.
+
+`python -m tests.bench.work_counts` prints the function calls, commits and log bytes. They leave out
+work that a timer starts, and work inside libraries, which `./dev bench --only overhead` includes.
+"""
 
 import json
 import subprocess
