@@ -2,6 +2,9 @@
 
 Anyone who knows a listener's URL can cause a refusal, so a refusal alone proves nothing. The module
 is pure.
+
+An oversized body counts only from an address that was accepted before. Runs of refusals are counted
+on each node, both for the listener and for each such address.
 """
 
 from dataclasses import dataclass
