@@ -1,6 +1,11 @@
 """Hold the changes that come from a side which has gone back in time or leads elsewhere.
 
 A held record is a conflict whose trail names the side, so one answer can settle all of them.
+
+A side has gone back if a change time or version does, or if three records undo the sync's writes in
+one poll: their values or lines return, or its latest creates vanish. Each record of that side that
+has former values again, or is missing, is then held. After a new URL, host, port or database, so is
+every record that the next poll finds changed, missing or new.
 """
 
 from collections.abc import Sequence

@@ -1,4 +1,9 @@
-"""Recognize an ID or a match value that an application has given to a different record."""
+"""Recognize an ID or a match value that an application has given to a different record.
+
+A record is held if its match value changes together with most other fields or with a name, or if a
+deleted record's ID or match value returns with other texts. A record is also checked before it is
+deleted or marked.
+"""
 
 from collections.abc import Sequence
 from dataclasses import replace

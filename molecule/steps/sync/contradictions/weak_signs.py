@@ -1,4 +1,10 @@
-"""Find the signs of a restore, a reused ID or a side effect that are too weak to hold a write."""
+"""Find the signs of a restore, a reused ID or a side effect that are too weak to hold a write.
+
+* A restore: records return to overwritten values, or three or more from one period vanish.
+* A reused ID: a match value changes with other fields, or appears under a new ID with another name.
+* A side effect: other values change during an unanswered write, or at the instant of a write to
+  another record.
+"""
 
 from collections.abc import Sequence
 from typing import Final
