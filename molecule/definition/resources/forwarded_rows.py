@@ -4,8 +4,9 @@ If the repository shows the receiver, its mark is refused. Otherwise the step th
 is refused, because the receiver may be in any repository, or outside the cluster.
 """
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
+from functools import cache, partial
 from typing import Final, NamedTuple
 
 from molecule.definition.analysis import block_members, step_roles
@@ -45,11 +46,17 @@ def of_process(definition: ProcessDefinition) -> list[RowUse]:
     """Return a process's part in each possible way from a poll to a mark."""
     every = block_members.in_place_of_blocks(step_roles.nested(definition.steps))
     writes = [x for x in every if step_roles.delivers(x) and not x.capabilities.notifies_people]
-    uses = (_use(definition, one, writes) for one in writes)
+    lineage = cache(partial(Lineage, definition))
+    uses = (_use(definition, one, writes, lineage) for one in writes)
     return list(filter(None, uses))
 
 
-def _use(definition: ProcessDefinition, step: StepNode, writes: list[StepNode]) -> RowUse | None:
+def _use(
+    definition: ProcessDefinition,
+    step: StepNode,
+    writes: list[StepNode],
+    get_lineage: Callable[[], Lineage],
+) -> RowUse | None:
     route = {one.path for one in step_roles.before(definition.steps, step.path)}
     sent = [one for one in writes if one.path in route and not row_marks.share_table(one, step)]
     is_forward = _forwards(definition, step)
@@ -72,7 +79,7 @@ def _use(definition: ProcessDefinition, step: StepNode, writes: list[StepNode]) 
         return None
     if not sent:
         return RowUse(step.path, place, step.connection, follows_delivery=False)
-    lineage = Lineage(definition)
+    lineage = get_lineage()
     if row_marks.compares_sent(lineage, step, sent):
         return None
     # Two connections may lead to one database.
