@@ -26,9 +26,13 @@ application:
     - Shopify remembers an idempotency key for 24 hours. Within that time, `refund` and `set_stock` are sent again safely after a lost response. For `fulfill`, look in `order_fulfillments` with a `verify`.
     - An update of an order's `shippingAddress` keeps the members that you leave out. Its `name`, `customer` and `billingAddress` cannot be updated.
     - Edits of an order's lines, returns, metafields and bulk operations are left out.
+    - The [order-to-cash template](../order-to-cash.md) can take this store's orders. Its mapping was tested only against a mock of Shopify. It books in the store's currency and by UTC days, and books an order's payment once the order is fully paid.
+    - In the template, an edit or a refund without money corrects the order. If you then return the overpaid amount, or collect the rest, book that payment in the ERP yourself. A shipped order is fulfilled without a tracking number or an email.
+    - The template fails an order that has a return, an exchange, a refund as store credit, a product without a SKU or more than 80 lines. Book such an order by hand.
   sources:
     sign-in: https://shopify.dev/docs/apps/build/authentication-authorization/client-secrets
     queries, filters and mutations, in the schema of 2026-10: https://www.npmjs.com/package/@shopify/dev-mcp/v/1.16.0
+    signs of an agreement's sales, read in a third party's quotation: https://shopify.dev/docs/api/admin-graphql/latest/queries/order
     idempotency keys: https://shopify.dev/docs/api/usage/implementing-idempotency
     headers: https://www.npmjs.com/package/@shopify/shopify-api/v/13.1.0
     rate limits: https://shopify.dev/docs/apps/build/apis/graphql-admin/rate-limits
@@ -91,6 +95,16 @@ records:
           pageInfo { hasNextPage endCursor } }
           size: productsCount(limit: 25001, query: $search) { count } }
         variables: {search: "status:active,archived,draft,unlisted AND updated_at:>='${since}'"}
+    find:
+      fields: [handle]
+      path: /graphql.json
+      body:
+        query: >-
+          query($key: ProductIdentifierInput!) { record: productByIdentifier(identifier: $key) {
+          id title handle status vendor productType descriptionHtml tags updatedAt } }
+        variables: {key: {handle: "${match.handle}"}}
+      by: none
+      items: "$exists(data) ? [data.record[$exists(id)]]"
     get:
       body:
         query: >-
@@ -134,7 +148,7 @@ records:
       body:
         query: >-
           query($after: String) { page: productVariants(first: 100, after: $after, sortKey: ID) {
-          nodes { id title price compareAtPrice barcode taxable selectedOptions { name value } inventoryQuantity inventoryItem { id sku } product { id } updatedAt }
+          nodes { id title price compareAtPrice barcode taxable selectedOptions { name value } inventoryQuantity inventoryItem { id sku tracked } product { id } updatedAt }
           pageInfo { hasNextPage endCursor } }
           size: productVariantsCount(limit: 25001) { count } }
     changes:
@@ -142,7 +156,7 @@ records:
       body:
         query: >-
           query($after: String, $search: String) { page: productVariants(first: 100, after: $after, sortKey: ID, query: $search) {
-          nodes { id title price compareAtPrice barcode taxable selectedOptions { name value } inventoryQuantity inventoryItem { id sku } product { id } updatedAt }
+          nodes { id title price compareAtPrice barcode taxable selectedOptions { name value } inventoryQuantity inventoryItem { id sku tracked } product { id } updatedAt }
           pageInfo { hasNextPage endCursor } }
           size: productVariantsCount(limit: 25001) { count } }
         variables: {search: "updated_at:>='${since}'"}
@@ -150,7 +164,7 @@ records:
       body:
         query: >-
           query($id: ID!) { record: productVariant(id: $id) {
-          id title price compareAtPrice barcode taxable selectedOptions { name value } inventoryQuantity inventoryItem { id sku } product { id } updatedAt } }
+          id title price compareAtPrice barcode taxable selectedOptions { name value } inventoryQuantity inventoryItem { id sku tracked } product { id } updatedAt } }
         variables: {id: "${id}"}
     find:
       fields: [inventoryItem.sku]
@@ -158,7 +172,7 @@ records:
       body:
         query: >-
           query($after: String, $search: String) { page: productVariants(first: 100, after: $after, sortKey: ID, query: $search) {
-          nodes { id title price compareAtPrice barcode taxable selectedOptions { name value } inventoryQuantity inventoryItem { id sku } product { id } updatedAt }
+          nodes { id title price compareAtPrice barcode taxable selectedOptions { name value } inventoryQuantity inventoryItem { id sku tracked } product { id } updatedAt }
           pageInfo { hasNextPage endCursor } } }
         variables: {search: "sku:${$serialize($string(match.inventoryItem.sku))}"}
     create:
@@ -166,7 +180,7 @@ records:
         query: >-
           mutation($product: ID!, $values: [ProductVariantsBulkInput!]!) {
           write: productVariantsBulkCreate(productId: $product, variants: $values) { userErrors { field message }
-          record: productVariants { id title price compareAtPrice barcode taxable selectedOptions { name value } inventoryQuantity inventoryItem { id sku } product { id } updatedAt } } }
+          record: productVariants { id title price compareAtPrice barcode taxable selectedOptions { name value } inventoryQuantity inventoryItem { id sku tracked } product { id } updatedAt } } }
         variables:
           product: "${$require(values.product.id, 'a new variant needs product.id')}"
           values: ["${$sift(values, function($value, $name) { $name != 'product' })}"]
@@ -175,7 +189,7 @@ records:
         query: >-
           mutation($product: ID!, $values: [ProductVariantsBulkInput!]!) {
           write: productVariantsBulkUpdate(productId: $product, variants: $values) { userErrors { field message }
-          record: productVariants { id title price compareAtPrice barcode taxable selectedOptions { name value } inventoryQuantity inventoryItem { id sku } product { id } updatedAt } } }
+          record: productVariants { id title price compareAtPrice barcode taxable selectedOptions { name value } inventoryQuantity inventoryItem { id sku tracked } product { id } updatedAt } } }
         variables:
           product: "${record.product.id}"
           values: ["${$merge([$sift(values, function($value, $name) { $name != 'product' }), {'id': id}])}"]
@@ -188,6 +202,7 @@ records:
       inventoryQuantity: {type: integer, read_only: true}
       inventoryItem.id: {type: string, read_only: true}
       inventoryItem.sku: string
+      inventoryItem.tracked: boolean
       taxable: boolean
       selectedOptions: {type: array, read_only: true}
       optionValues: {type: array, write_only: true, description: "A `name` and an `optionName` for each of the product's options."}
@@ -256,6 +271,8 @@ records:
       updatedAt: {type: timestamptz, read_only: true}
   orders:
     title: Orders
+    params:
+      first_day: {description: "The day from which on the listed orders were created, in UTC.", required: false}
     read_as: {customer: false}
     # A hidden order would look deleted, so a list and an empty read need the scope.
     error_if: data.write.userErrors or ($exists(data.app) and $not($exists(data.record.id)) and $not('read_all_orders' in data.app.accessScopes.handle))
@@ -264,7 +281,7 @@ records:
       path: /graphql.json
       body:
         query: >-
-          query($after: String) { page: orders(first: 25, after: $after, sortKey: ID) {
+          query($after: String, $search: String) { page: orders(first: 25, after: $after, sortKey: ID, query: $search) {
           nodes { id name email note poNumber tags displayFinancialStatus displayFulfillmentStatus createdAt cancelledAt updatedAt
           customer { id email phone firstName lastName } cancelReason test taxesIncluded discountCodes paymentGatewayNames
           currentTotalPriceSet { shopMoney { amount currencyCode } } currentTotalTaxSet { shopMoney { amount } }
@@ -274,7 +291,10 @@ records:
           billingAddress { firstName lastName company address1 address2 zip city phone provinceCode countryCode: countryCodeV2 }
           shippingAddress { firstName lastName company address1 address2 zip city phone provinceCode countryCode: countryCodeV2 } }
           pageInfo { hasNextPage endCursor } }
-          size: ordersCount(limit: 25001) { count } app: currentAppInstallation { accessScopes { handle } } }
+          size: ordersCount(limit: 25001, query: $search) { count } app: currentAppInstallation { accessScopes { handle } } }
+        variables:
+          search: >-
+            ${params.first_day ? "created_at:>='" & params.first_day & "T00:00:00Z'" : null}
     changes:
       path: /graphql.json
       body:
@@ -290,7 +310,9 @@ records:
           shippingAddress { firstName lastName company address1 address2 zip city phone provinceCode countryCode: countryCodeV2 } }
           pageInfo { hasNextPage endCursor } }
           size: ordersCount(limit: 25001, query: $search) { count } app: currentAppInstallation { accessScopes { handle } } }
-        variables: {search: "updated_at:>='${since}'"}
+        variables:
+          search: >-
+            updated_at:>='${since}'${params.first_day ? " AND created_at:>='" & params.first_day & "T00:00:00Z'" : ""}
     get:
       missing_if: $type(body.data.record) = 'null' and $not($exists(body.errors)) and 'read_all_orders' in body.data.app.accessScopes.handle
       body:
@@ -526,10 +548,35 @@ operations:
       body:
         query: >-
           query($id: ID!) { record: order(id: $id) { refunds {
-          id note processedAt totalRefundedSet { shopMoney { amount currencyCode } } } } }
+          id note processedAt totalRefundedSet { shopMoney { amount currencyCode } }
+          transactions(first: 100) { nodes { status gateway amountSet { shopMoney { amount } } } } } } }
         variables: {id: "${order}"}
       by: none
       items: data.record.refunds
+  order_agreements:
+    summary: Read what an order's placement and each edit, return and refund have added to its sales. A removal has a negative quantity and amount.
+    effect: pure
+    inputs:
+      order: {required: true, description: The order's ID., schema: {type: string}}
+    binding:
+      path: /graphql.json
+      # One agreement with 80 sales is near the cost limit of a query.
+      body:
+        query: >-
+          query($id: ID!, $after: String) { record: order(id: $id) { page: agreements(first: 1, after: $after) {
+          nodes { id reason happenedAt ... on RefundAgreement { refund { id } } sales(first: 80) {
+          nodes { lineType quantity totalAmount { shopMoney { amount } } totalTaxAmount { shopMoney { amount } }
+          taxes { amount { shopMoney { amount } } taxLine { title ratePercentage } }
+          ... on ProductSale { lineItem { id sku name } } ... on ShippingLineSale { shippingLine { title } } }
+          pageInfo { hasNextPage } } }
+          pageInfo { hasNextPage endCursor } } } }
+        variables: {id: "${order}"}
+      by: cursor
+      items: data.record.page.nodes
+      next: data.record.page.pageInfo.endCursor
+      more: data.record.page.pageInfo.hasNextPage
+      error_if: true in [data.record.page.nodes.sales.pageInfo.hasNextPage]
+      error_reason: "'the order has more than 80 lines, which this step cannot read; handle it by hand'"
   refund_lines:
     summary: Read the order lines that a refund concerns.
     effect: pure
@@ -679,6 +726,20 @@ operations:
             notify: "${notify}"
       idempotency_key: {body: variables.key, format: uuid}
       retry_if: "'IDEMPOTENCY_CONCURRENT_REQUEST' in [errors.extensions.code, data.write.userErrors.code]"
+      result: data.write.record
+  set_product:
+    summary: Create or overwrite the product that has a handle. A list in the values replaces the product's, so other variants are deleted.
+    effect: idempotent
+    inputs:
+      handle: {required: true, description: The product's name in its address., schema: {type: string}}
+      values: {required: true, description: "The fields of a `ProductSetInput`, such as `title`, `productOptions` and `variants`.", schema: {type: object}}
+    binding:
+      path: /graphql.json
+      body:
+        query: >-
+          mutation($key: ProductSetIdentifiers, $values: ProductSetInput!) { write: productSet(identifier: $key, input: $values, synchronous: true) {
+          userErrors { field message } record: product { id title handle status } } }
+        variables: {key: {handle: "${handle}"}, values: "${$merge([values, {'handle': handle}])}"}
       result: data.write.record
   set_stock:
     summary: Set the quantity of a variant that a location can sell, whatever it is now.

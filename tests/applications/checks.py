@@ -116,6 +116,7 @@ class RecordChecks:
         before, values, key = await self._stored(), self._new_values(), self.sample.key
         if key not in (search_fields(self._settings) or [key]):
             return
+        values = values if key in values else _leaves(values)
         match = {key: values.pop(key)}
 
         async def saved(values: Record) -> Record:

@@ -1,4 +1,4 @@
-"""Shopify's GraphQL Admin API 2026-10, for requests without fragments."""
+"""Shopify's GraphQL Admin API 2026-10, for requests without named fragments."""
 
 import json
 import re
@@ -33,6 +33,7 @@ _CLOSED: dict[str, Record] = {
 }
 _DIRECTIVE = " @idempotent(key: $key)"
 _TOKEN = re.compile(r"\([^)]*\)|\w+:?|[{}]")
+_FRAGMENT = re.compile(r"\.\.\. on \w+ \{( \w+ \{[^{}]*\} )\}")
 _PARTS = {
     "refund": "refunds",
     "fulfillment": "fulfillments",
@@ -162,7 +163,7 @@ class Shopify(MockPeer):
     def touch(self, record: str, row: Record) -> None:
         row["updatedAt"] = now()
         if record == "variants":
-            row["product"] = {"id": PRODUCT}
+            row.setdefault("product", {"id": PRODUCT})
         if record == "stock_levels":
             row.setdefault("inventoryItemId", row["id"].replace("Level", "Item"))
         if record == "products":
@@ -183,7 +184,7 @@ class Shopify(MockPeer):
             self.throttled -= 1
             return {"errors": [{"message": "Throttled", "extensions": {"code": "THROTTLED"}}]}
         sent = await request.json()
-        tokens = _TOKEN.findall(sent["query"].replace(_DIRECTIVE, ""))
+        tokens = _TOKEN.findall(_FRAGMENT.sub(r"\1", sent["query"].replace(_DIRECTIVE, "")))
         fields = _parse(tokens[tokens.index("{") + 1 :], sent.get("variables", {}))
         resolve = self._mutate if tokens[0] == "mutation" else self._read
         key = sent["variables"].get("key") if _DIRECTIVE in sent["query"] else None
@@ -213,6 +214,9 @@ class Shopify(MockPeer):
         if name in _TYPES:
             row = next((x for x in self._visible(_TYPES[name]) if x["id"] == arguments["id"]), None)
             return _level(row) if row and name == "inventoryLevel" else row
+        if name == "productByIdentifier":
+            handle = arguments["identifier"]["handle"]
+            return next((x for x in self.tables["products"] if x.get("handle") == handle), None)
         if name == "currentAppInstallation":
             return {"accessScopes": [{"handle": one} for one in self.scopes]}
         if name.endswith("Count"):
@@ -225,8 +229,8 @@ class Shopify(MockPeer):
             rows = [row for row in rows if row["status"].lower() in wanted]
         if name == "locations" and arguments.get("includeInactive") != "true":
             rows = [row for row in rows if row.get("isActive", True)]
-        if since := re.search(r"updated_at:>=?'([^']+)'", search):
-            rows = [row for row in rows if row["updatedAt"] >= since[1]]
+        for event, since in re.findall(r"(created|updated)_at:>=?'([^']+)'", search):
+            rows = [row for row in rows if row[f"{event}At"] >= since]
         if term := re.fullmatch(r'(sku|email):(".*")', search):
             # A search also finds longer values.
             field, start = term[1], json.loads(term[2])
@@ -286,6 +290,7 @@ class Shopify(MockPeer):
             money = {"shopMoney": {"amount": str(one["amount"])}}
             order.setdefault("transactions", []).append({"kind": "REFUND", "amountSet": money})
         refund = {"id": f"gid://shopify/Refund/{next(self._numbers)}", "refundShippingLines": []}
+        refund["transactions"] = order.get("transactions", [])[-len(sent["transactions"]) :]
         order.setdefault("refunds", []).append(
             refund | {"refundLineItems": sent.get("refundLineItems", [])}
         )

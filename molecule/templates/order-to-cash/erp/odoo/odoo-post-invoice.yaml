@@ -48,7 +48,7 @@ steps:
           journal_id: {code: "${journal}"}
           currency_id: ${currency}
           date: ${day}
-          amount: ${invoice.amount_total}
+          amount: ${$min([invoice.amount_total, paid ?? invoice.amount_total])}
           invoice_ids: ["${invoice.id}"]
         output: {into: payment}
       - {id: post-payment, type: odoo.call, connection: odoo, model: account.payment, method: action_post, arguments: {ids: ["${payment.id}"]}, effect: idempotent}

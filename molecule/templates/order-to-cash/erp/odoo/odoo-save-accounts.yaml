@@ -48,7 +48,7 @@ steps:
       order: order
       entries[]: >-
         ($is_first := $count(order.posted) = 0; $ref := order.ref; [
-        {"ref": $ref, "day": order.payment.day, "journal": journal, "total": order.total, "lines": $is_first ? lines : []},
+        {"ref": $ref, "day": order.payment.day, "journal": journal, "paid": order.payment.amount, "total": order.total, "lines": $is_first ? lines : []},
         $not($is_first) and $count(lines) > 0 ? {"ref": $ref & " correction " & $count(order.posted), "day": $substring($now(), 0, 10),
           "total": $abs(rest), "corrects": rest < 0 ? $ref, "lines": [lines.$merge([$, {"quantity": $$.rest < 0 ? -quantity : quantity}])]},
         order.refunds.{"ref": $ref & " refund " & id, "day": day, "journal": $$.journal, "total": total, "corrects": $ref,
