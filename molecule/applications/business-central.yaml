@@ -23,11 +23,15 @@ application:
     - The webhook needs an entry in the API's `subscriptions` whose `clientState` is the listener's key. The profile neither creates nor renews it, and it expires after three days.
     - A notification holds a list in `value`, and names records without their values. If many records have changed, an entry with the `changeType` collection names a query instead.
     - Business Central deletes a subscription if the listener responds with an error other than 408, 429 or 5xx.
+    - The [order-to-cash template](../order-to-cash.md) can take a shop's orders into this company. Its mapping was tested only against a mock of Business Central. The API cannot invoice an order before its delivery, so your staff ships and invoices it. A cancelled order is deleted, and a correction replaces all its lines.
+    - The template enters an order's first payment in a journal, which you post and apply. It posts a credit memo for each refund. The API cannot pay a refund, so the order then fails until you have posted the journal line that its error names. An order also fails if it changes after it was released or shipped.
+    - In the template, a variant's SKU is its item's number, a separator and its code. The API has no price or stock for a variant, so the shop gets the item's price and no stock. Quantities must be in base units. An invoice has the address of the customer's card.
   sources:
     sign-in: https://github.com/MicrosoftDocs/dynamics365smb-devitpro-pb/blob/main/dev-itpro/administration/automation-apis-using-s2s-authentication.md
     address: https://github.com/MicrosoftDocs/dynamics365smb-devitpro-pb/blob/main/dev-itpro/api-reference/v2.0/endpoints-apis-for-dynamics.md
     company: https://github.com/MicrosoftDocs/dynamics365smb-devitpro-pb/blob/main/dev-itpro/webservices/api-endpoint-structure.md
     records: https://github.com/MicrosoftDocs/dynamics365smb-devitpro-pb/tree/main/dev-itpro/api-reference/v2.0/resources
+    tax codes, payment journals and posting, in the API's source code: https://github.com/microsoft/ALAppExtensions/tree/main/Apps/W1/APIV2/app/src/pages
     paging: https://github.com/MicrosoftDocs/dynamics365smb-devitpro-pb/blob/main/dev-itpro/webservices/Server-Driven-Paging-in-OData-Web-Services.md
     filters: https://github.com/MicrosoftDocs/dynamics365smb-devitpro-pb/blob/main/dev-itpro/webservices/use-filter-expressions-in-odata-uris.md
     rate limits: https://github.com/MicrosoftDocs/dynamics365smb-devitpro-pb/blob/main/dev-itpro/administration/operational-limits-online.md
@@ -200,6 +204,8 @@ records:
     entity_set: salesOrderLines
     list: false
     sync: false
+    save: true
+    read_as: {taxCode: false}
     fields:
       documentId: {type: uuid, empty: 00000000-0000-0000-0000-000000000000, description: The `id` of a record in `sales_orders`.}
       sequence: integer
@@ -209,7 +215,7 @@ records:
       itemVariantId: {type: uuid, empty: 00000000-0000-0000-0000-000000000000, description: The `id` of a record in `item_variants`.}
       locationId: {type: uuid, empty: 00000000-0000-0000-0000-000000000000, description: The `id` of a record in `locations`.}
       description: {type: string, empty: ""}
-      taxCode: {type: string, empty: ""}
+      taxCode: {type: string, empty: "", description: "A write takes the `code` of a record in `tax_groups`. With VAT, a read gives the VAT identifier instead."}
       quantity: decimal
       unitPrice: decimal
       discountAmount: decimal
@@ -233,6 +239,7 @@ records:
       number: string
       orderNumber: {type: string, empty: ""}
       externalDocumentNumber: {type: string, empty: ""}
+      customerId: {type: uuid, empty: 00000000-0000-0000-0000-000000000000}
       customerNumber: {type: string, empty: ""}
       shipmentMethodCode: {type: string, empty: ""}
       postingDate: {type: date, empty: "0001-01-01"}
@@ -311,6 +318,41 @@ records:
       sellToPostCode: {type: string, empty: ""}
       sellToCountry: {type: string, empty: ""}
       lastModifiedDateTime: {type: timestamptz, read_only: true}
+  sales_credit_memo_lines:
+    title: Lines of sales credit memos
+    entity_set: salesCreditMemoLines
+    list: false
+    sync: false
+    save: true
+    read_as: {taxCode: false}
+    fields:
+      documentId: {type: uuid, empty: 00000000-0000-0000-0000-000000000000, description: The `id` of a record in `sales_credit_memos`.}
+      sequence: integer
+      lineType: string
+      lineObjectNumber: {type: string, empty: "", description: The `number` of the item or the account.}
+      itemVariantId: {type: uuid, empty: 00000000-0000-0000-0000-000000000000, description: The `id` of a record in `item_variants`.}
+      description: {type: string, empty: ""}
+      taxCode: {type: string, empty: "", description: As in `sales_order_lines`.}
+      quantity: decimal
+      unitPrice: decimal
+      discountPercent: decimal
+      amountIncludingTax: {type: decimal, read_only: true}
+  general_ledger_entries:
+    title: General ledger entries
+    entity_set: generalLedgerEntries
+    create: false
+    update: false
+    delete: false
+    changed: lastModifiedDateTime
+    fields:
+      entryNumber: integer
+      documentType: string
+      documentNumber: {type: string, empty: ""}
+      accountNumber: {type: string, empty: ""}
+      postingDate: {type: date, empty: "0001-01-01"}
+      debitAmount: decimal
+      creditAmount: decimal
+      lastModifiedDateTime: {type: timestamptz, read_only: true}
   customer_payment_journals:
     title: Customer payment journals
     entity_set: customerPaymentJournals
@@ -325,6 +367,7 @@ records:
     entity_set: customerPayments
     list: false
     sync: false
+    save: true
     changed: lastModifiedDateTime
     fields:
       journalId: {type: uuid, empty: 00000000-0000-0000-0000-000000000000, description: The `id` of a record in `customer_payment_journals`.}

@@ -18,6 +18,7 @@ TENANT: Final = "example.onmicrosoft.com"
 PAGE_SIZE: Final = 10
 """A service may return smaller pages than the client prefers, which keeps the tests short."""
 _COMPARISON: Final = re.compile(r"(\w+) (eq|gt|ge) ('(?:[^']|'')*'|[\w:.+-]+)")
+_PREFIX: Final = re.compile(r"startswith\((\w+), ?'([^']*)'\)")
 _UNQUOTED: Final = re.compile(r"[0-9a-f-]{36}|\d{4}-\d\d-\d\dT.*")
 
 
@@ -107,7 +108,8 @@ def _matches(condition: str, row: Record) -> bool:
             value = literal if _UNQUOTED.fullmatch(literal) else json.loads(literal)
         return str(int(row.get(name) is not None and getattr(operator, how)(row[name], value)))
 
-    text = _COMPARISON.sub(compared, condition)
+    text = _PREFIX.sub(lambda call: str(int(row.get(call[1], "").startswith(call[2]))), condition)
+    text = _COMPARISON.sub(compared, text)
     while text not in ("0", "1"):
         shorter = re.sub(r"\(([01])\)", r"\1", text)
         if shorter == text:

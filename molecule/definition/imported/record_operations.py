@@ -50,10 +50,12 @@ def of(profile: Profile) -> dict[str, ApiOperation]:
 def has_action(record: Mapping[str, Any], action: str, *, is_odata: bool) -> bool:
     """Return whether a record type has a request. Deleting is never assumed."""
     if action == "save":
-        needed = (has_action(record, one, is_odata=is_odata) for one in ("create", "get"))
+        needed = (has_action(record, one, is_odata=is_odata) for one in ("create", "get", "find"))
+        # An entity set may need a filter, as lines do, and so be searchable without a list.
+        is_declared = is_odata and record.get("save") is True
         return (
             record.get("save") is not False
-            and _can_look_up(record, is_odata=is_odata)
+            and (is_declared or _can_look_up(record, is_odata=is_odata))
             and all(needed)
         )
     if action in record:

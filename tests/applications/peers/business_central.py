@@ -17,15 +17,19 @@ from tests.applications.peer import Sample
 
 _ORIGIN = "https://api.businesscentral.dynamics.com"
 _COMPANY = "0b7c1d52-5f0e-4c7e-9d55-3f6f2a1c8e01"
-_PARENTS = {"sales_order_lines": "documentId", "customer_payments": "journalId"}
-_POSTED = ("sales_shipments", "item_ledger_entries")
+_PARENTS = {
+    "sales_order_lines": "documentId",
+    "sales_credit_memo_lines": "documentId",
+    "customer_payments": "journalId",
+}
+_POSTED = ("sales_shipments", "item_ledger_entries", "general_ledger_entries")
 _CODED = (
     *("customer_payment_journals", "payment_methods", "shipment_methods"),
     *("tax_groups", "tax_areas", "locations"),
 )
 _PATH = re.compile(r"(\w+)(?:\((?:\w*id=)?([0-9a-f-]{36})\))?(?:/Microsoft\.NAV\.(\w+))?")
-_NO_ID = "00000000-0000-0000-0000-000000000000"
-_PARTY = {"email": "", "city": "", "website": "", "paymentTermsId": _NO_ID}
+NO_ID = "00000000-0000-0000-0000-000000000000"
+_PARTY = {"email": "", "city": "", "website": "", "paymentTermsId": NO_ID}
 _BLANK = {
     "customers": _PARTY,
     "vendors": _PARTY,
@@ -56,7 +60,7 @@ def _documents(lines, date):
 
 def _children(parent, amount):
     return Sample(
-        lambda n: {parent: f"{n + 1:08}{_NO_ID[8:]}", amount: 2.5},
+        lambda n: {parent: f"{n + 1:08}{NO_ID[8:]}", amount: 2.5},
         key=parent,
         change={amount: 4.25},
         count=25,
@@ -84,6 +88,8 @@ class BusinessCentral(Subscriptions, MicrosoftPeer):
         "sales_invoices": _documents("salesInvoiceLines", "invoiceDate"),
         "sales_credit_memos": _documents("salesCreditMemoLines", "creditMemoDate"),
         "sales_order_lines": _children("documentId", "quantity"),
+        "sales_credit_memo_lines": _children("documentId", "quantity"),
+        "general_ledger_entries": _named("documentNumber", "accountNumber"),
         "customer_payments": _children("journalId", "amount"),
         "sales_shipments": _named("number", "shipToName"),
         "item_variants": _named("code", "description"),
@@ -118,22 +124,28 @@ class BusinessCentral(Subscriptions, MicrosoftPeer):
                 return web.json_response(self.insert(record, values), status=201)
             if re.search(r"\bid g[te] ", request.query.get("$filter", "")):
                 raise error(400, "BadRequest", "no source confirms that GUIDs can be compared")
-            return self.page(request, self.tables[record])
+            return self.page(request, self.listed(record, request.query.get("$expand")))
         row = self.existing(record, match[2])
         if request.method == "GET":
             return selected(request, row)
         if request.method == "POST":
-            return self._act(record, row, match[3])
+            return self.act(record, row, match[3])
         if "If-Match" not in request.headers:
             raise error(400, "BadRequest_InvalidToken")
         if request.headers["If-Match"] not in ("*", row["@odata.etag"]):
             raise error(409, "Request_EntityChanged")
         if request.method == "PATCH":
             return self.update(record, row, values)
-        self.tables[record].remove(row)
+        self.remove(record, row)
         return web.Response(status=204)
 
-    def _act(self, record, row, action):
+    def listed(self, record, expanded):
+        return self.tables[record]
+
+    def remove(self, record, row):
+        self.tables[record].remove(row)
+
+    def act(self, record, row, action):
         if record in ("sales_invoices", "sales_credit_memos") and action in ("post", "cancel"):
             self.update(record, row, {"status": "Open" if action == "post" else "Canceled"})
         elif (record, action) == ("sales_invoices", "makeCorrectiveCreditMemo"):

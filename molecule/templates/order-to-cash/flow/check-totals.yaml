@@ -13,12 +13,13 @@ steps:
   - {id: pages, type: combine, size: 100}
   - {id: page, type: map, to: {"orders[]": $, "ids[]": id}}
   - {id: erp, type: call, process: erp-read-totals, into: erp}
+  # An ERP that invoices on delivery gives null for an amount that is not due yet.
   - id: differences
     type: split
     path: >-
       ($stored := erp.totals; [orders.($id := id; $erp := $stored[id = $id];
       {"number": number, "amounts": [["ordered", "invoiced"].{"name": $,
-      "shop": $lookup($$.orders[id = $id], $), "erp": $lookup($erp, $) ?? 0}[shop != erp]]})[$count(amounts) > 0]])
+      "shop": $lookup($$.orders[id = $id], $), "erp": $erp ? $lookup($erp, $) : 0}[erp != null and shop != erp]]})[$count(amounts) > 0]])
   - id: line
     type: map
     to:
