@@ -21,6 +21,9 @@ application:
     - NetSuite's REST API supports taxes only with SuiteTax, so `tax_codes` needs that feature.
     - NetSuite limits the concurrent requests of a whole account. Set the connection's `concurrency` to Molecule's share.
     - The SuiteQL columns `externalid`, `parent` and `phone`, and the columns of `vendor`, are unconfirmed. Only third parties' queries confirm the stock levels, locations and tax codes, and the conversion of change times to UTC. If a column does not exist, the list fails with `Unknown identifier` instead of reading null.
+    - The [order-to-cash template](../order-to-cash.md) can take a shop's orders into this account. Its mapping was tested only against a mock of NetSuite, and only third parties' queries confirm its columns for prices, matrix items and an order's invoices. Your staff fulfills and invoices each order.
+    - The template books an order's first payment as a deposit, or applies it to the order's invoices. A refund gets a credit memo and a customer refund. An order that is cancelled before its invoice is closed, and its deposit is refunded.
+    - In the template, SuiteTax calculates each tax from the item and the address, and the order fails if its total then differs from the shop's. An order also fails if its lines change after a fulfillment. The shop gets only inventory items that have a base price, and a matrix item has one option, whose values are the SKUs.
   sources:
     sign-in: https://docs.oracle.com/en/cloud/saas/netsuite/ns-online-help/section_162790605110.html
     queries (a third party's copy of Oracle's page): https://github.com/nicb-houseblendio/netsuite-docs/blob/aee00670600552f69163d29a97984fe1feb93df4/corpus/suitetalk-web-services/section_157909186990.md
@@ -32,6 +35,8 @@ application:
     columns and transaction types: https://github.com/oracle/netsuite-suitecloud-sdk/tree/master/packages/agent-skills
     transformations: https://docs.oracle.com/en/cloud/saas/netsuite/ns-online-help/section_157901123882.html
     payments: https://docs.oracle.com/en/cloud/saas/netsuite/ns-online-help/article_0224093711.html
+    deposits: https://docs.oracle.com/en/cloud/saas/netsuite/ns-online-help/article_0830072110.html
+    replacing and closing an order's lines: https://docs.oracle.com/en/cloud/saas/netsuite/ns-online-help/section_159795512874.html
     refunds: https://docs.oracle.com/en/cloud/saas/netsuite/ns-online-help/article_0830082954.html
     tax codes: https://docs.oracle.com/en/cloud/saas/netsuite/ns-online-help/article_0814121722.html
     delete: https://docs.oracle.com/en/cloud/saas/netsuite/ns-online-help/article_0624125335.html
@@ -439,6 +444,46 @@ records:
       total: {type: decimal, read_only: true, description: The amount in the transaction's currency.}
       apply: {type: object, write_only: true, description: "The paid invoices, as `items` with `doc.id`, `apply: true` and `amount`."}
       lastModifiedDate: {type: timestamptz, read_only: true}
+  customer_deposits:
+    title: Customer deposits
+    list:
+      body:
+        q: >-
+          SELECT id, externalid, tranid, TO_CHAR(trandate, 'YYYY-MM-DD') AS trandate, entity, memo, BUILTIN.DF(status) AS statusname,
+          ABS(foreigntotal) AS amount, TO_CHAR(SYS_EXTRACT_UTC(lastmodifieddate), 'YYYY-MM-DD"T"HH24:MI:SS"Z"') AS changed
+          FROM transaction WHERE type = 'CustDep' AND id > -999999 ORDER BY id
+    changes:
+      body:
+        q: >-
+          SELECT id, externalid, tranid, TO_CHAR(trandate, 'YYYY-MM-DD') AS trandate, entity, memo, BUILTIN.DF(status) AS statusname,
+          ABS(foreigntotal) AS amount, TO_CHAR(SYS_EXTRACT_UTC(lastmodifieddate), 'YYYY-MM-DD"T"HH24:MI:SS"Z"') AS changed
+          FROM transaction WHERE type = 'CustDep' AND lastmodifieddate >= TO_DATE(?, 'YYYY-MM-DD') AND id > -999999 ORDER BY id
+    changed: lastModifiedDate
+    find:
+      fields: [externalId, tranId, memo]
+      body:
+        q: >-
+          SELECT id, externalid, tranid, TO_CHAR(trandate, 'YYYY-MM-DD') AS trandate, entity, memo, BUILTIN.DF(status) AS statusname,
+          ABS(foreigntotal) AS amount, TO_CHAR(SYS_EXTRACT_UTC(lastmodifieddate), 'YYYY-MM-DD"T"HH24:MI:SS"Z"') AS changed
+          FROM transaction WHERE type = 'CustDep' AND ${$join($each(match, function($value, $name) { $name & " = ?" }), " AND ")} AND id > -999999 ORDER BY id
+    items: >-
+      $list(items.{"id": id, "externalId": externalid, "tranId": tranid, "tranDate": trandate, "memo": memo, "lastModifiedDate": changed,
+      "customer": entity ? {"id": entity}, "status": statusname ? {"refName": $substringAfter(statusname, " : ")},
+      "total": $exists(amount) ? $number($replace(amount, /^\./, "0."))})
+    item: /record/v1/customerDeposit/${id}
+    get: {query: {expandSubResources: "true"}}
+    create: /record/v1/customerDeposit
+    fields:
+      id: {type: string, read_only: true}
+      externalId: string
+      tranId: string
+      tranDate: date
+      customer.id: {type: string, description: "The internal `id` of a record in `customers`, not its `entityId` or `externalId`."}
+      memo: string
+      status.refName: {type: string, read_only: true}
+      total: {type: decimal, read_only: true, description: The amount in the transaction's currency.}
+      salesOrder: {type: object, create_only: true, description: "The order to whose invoices NetSuite applies the deposit, as `{id: ID}`."}
+      lastModifiedDate: {type: timestamptz, read_only: true}
   credit_memos:
     title: Credit memos
     list:
@@ -516,6 +561,7 @@ records:
       memo: string
       status.refName: {type: string, read_only: true}
       total: {type: decimal, read_only: true, description: The amount in the transaction's currency.}
+      deposit: {type: object, write_only: true, description: "The refunded deposits, in the same form as `apply`."}
       apply: {type: object, write_only: true, description: "The refunded credit memos, as `items` with `doc.id`, `apply: true` and `amount`."}
       lastModifiedDate: {type: timestamptz, read_only: true}
   purchase_orders:
@@ -584,6 +630,14 @@ operations:
       external_id: {required: true, description: Your own key for the record., schema: {type: string}}
       values: {required: true, description: The fields to set., schema: {type: object}}
     binding: {method: PUT, path: "/record/v1/${record_type}/eid:${external_id}", body: "${values}"}
+  replace_lines:
+    summary: Replace all item lines of a transaction.
+    effect: idempotent
+    inputs:
+      record_type: {required: true, description: "The record's type, such as `salesOrder`.", schema: {type: string}}
+      record_id: {required: true, description: The transaction's internal ID., schema: {type: string}}
+      lines: {required: true, description: "The new lines, each with `item.id`, `quantity` and `rate`.", schema: {type: array}}
+    binding: {method: PATCH, path: "/record/v1/${record_type}/${record_id}?replace=item", body: {item: {items: "${lines}"}}}
   fulfill_order:
     summary: Create an item fulfillment from a sales order.
     effect: once

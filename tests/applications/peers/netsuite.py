@@ -25,6 +25,7 @@ RECORDS = {
     "purchaseorder": "purchase_orders",
     "itemfulfillment": "item_fulfillments",
     "customerpayment": "customer_payments",
+    "customerdeposit": "customer_deposits",
     "creditmemo": "credit_memos",
     "customerrefund": "customer_refunds",
     "inventoryitem": "inventory_items",
@@ -37,6 +38,7 @@ TYPES = {
     "purchase_orders": "PurchOrd",
     "item_fulfillments": "ItemShip",
     "customer_payments": "CustPymt",
+    "customer_deposits": "CustDep",
     "credit_memos": "CustCred",
     "customer_refunds": "CustRfnd",
 }
@@ -49,7 +51,7 @@ TABLES = {
     "vendors": ("vendor", PARTY),
     "inventory_items": (
         "item",
-        f"{COMMON}, itemtype, itemid, displayname, upccode, parent, isinactive",
+        f"{COMMON}, itemtype, itemid, displayname, upccode, parent, matrixtype, isinactive",
     ),
     "locations": ("location", "id INTEGER, name, isinactive"),
     "tax_codes": ("salestaxitem", "id INTEGER, name, description, isinactive"),
@@ -86,7 +88,7 @@ def columns_of(record, row):
     sign = -1 if record in ("credit_memos", "customer_refunds", "purchase_orders") else 1
     return values | {
         "type": TYPES.get(record),
-        "itemtype": "InvtPart",
+        "itemtype": row.get("itemType", "InvtPart"),
         "item": row["id"],
         "entity": row.get("entity") or row.get("customer"),
         "status": row.get("status", {}).get("refName"),
@@ -137,7 +139,7 @@ class NetSuite(MockPeer):
     samples = {
         **dict.fromkeys(("customers", "vendors"), PARTIES),
         **dict.fromkeys(TYPES, TRANSACTIONS),
-        **dict.fromkeys(("customer_payments", "customer_refunds"), PAYMENTS),
+        **dict.fromkeys(("customer_payments", "customer_deposits", "customer_refunds"), PAYMENTS),
         "inventory_items": named("itemId", "displayName"),
         "locations": named("name", "isInactive", old=False, new=True),
         "tax_codes": named("name", "description"),
@@ -196,9 +198,12 @@ class NetSuite(MockPeer):
         if request.method == "DELETE":
             self.tables[record].remove(row)
             return web.Response(status=204)
-        row = self.update(record, row, values) if row else self.insert(record, values)
+        row = self.write(record, row, values, replaces_lines=request.query.get("replace") == "item")
         location = f"{self.url}/services/rest/record/v1/{name}/{row['id']}"
         return web.Response(status=204, headers={"Location": location})
+
+    def write(self, record, row, values, *, replaces_lines):
+        return self.update(record, row, values) if row else self.insert(record, values)
 
     def grant(self, form):
         signed, _, signature = form["client_assertion"].rpartition(".")
