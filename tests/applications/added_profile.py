@@ -60,10 +60,11 @@ class _Credentials:
 
 
 class _Opened(OpenedProcess):
-    secrets: _Credentials
+    secrets: Mapping[str, _Credentials]
 
     async def new_client(self, connection):
-        return self.process.connections[connection].client(self.secrets)
+        secrets = self.secrets.get(connection) or next(iter(self.secrets.values()))
+        return self.process.connections[connection].client(secrets)
 
     def gate(self, connection):
         # A vendor's rate limit would only make the test wait.
@@ -87,7 +88,7 @@ class AddedProfile:
         self.environment["tls"] = "off"
         secrets = {f"{name}-{k}": value for k, value in (credentials or peer.credentials).items()}
         assert secrets.keys() == new.credentials.keys()
-        self._credentials = _Credentials(secrets)
+        self.credentials = _Credentials(secrets)
         self._history = LoadHistory()
 
     def has(self, record: str, action: str) -> bool:
@@ -103,8 +104,7 @@ class AddedProfile:
         load = new_load(text, {**own, **(connections or {})}, *inputs, files=self.files)
         # Idempotency keys derive from the execution's ID, and an application may remember them.
         load.execution = f"e{uuid.uuid4().hex}"
-        load.packages.opened = _Opened(load.packages.opened.process)
-        load.packages.opened.secrets = self._credentials
+        sign_in(load, self)
         return load
 
     def step(self, operation: str, **settings: Any) -> Record:
@@ -129,3 +129,9 @@ class AddedProfile:
             kind, settings = "http.request", {}
         load = self.load([self.step("", type=kind, **settings)])  # The step is never run.
         return await load.packages.opened.test(self.name)
+
+
+def sign_in(load: Load, *profiles: AddedProfile) -> None:
+    """Give an execution the credentials of these profiles' connections."""
+    load.packages.opened = _Opened(load.packages.opened.process)
+    load.packages.opened.secrets = {one.name: one.credentials for one in profiles}

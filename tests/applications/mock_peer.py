@@ -36,6 +36,7 @@ class MockPeer(Peer):
         self.requests: list[str] = []
         self._numbers = itertools.count(1001)
         self._crashes: list[str] = []
+        self._writes = 0
 
     @abstractmethod
     async def handle(self, request: web.BaseRequest) -> Any:
@@ -58,7 +59,12 @@ class MockPeer(Peer):
         """Merge the values into a stored record, and return it."""
         _merge(row, deepcopy(values))
         self.touch(record, row)
+        self._writes += 1
         return row
+
+    async def state(self) -> Any:
+        """Return a value that each write changes, even if it stores the same values again."""
+        return self._writes, sum(map(len, self.tables.values()))
 
     def find(self, record: str, record_id: Any) -> Record | None:
         """Return the stored record with this ID, which may be given as a string."""

@@ -9,6 +9,7 @@ from molecule.component.registry import discover
 from molecule.config import Limits
 from molecule.data.rows import long_results
 from molecule.definition import package
+from molecule.definition.resources.build_results import RunnableProcess
 from molecule.model.codec import payload
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
@@ -55,32 +56,39 @@ class _Packages(ProcessCache):
         return self.opened
 
 
+def _opened(steps: str, connections: Mapping[str, tuple[str, str]], files) -> RunnableProcess:
+    texts = {
+        "processes/load.yaml": f"molecule: 2\n{_HEAD}{steps}",
+        "environments/test.yaml": "environment: test\nconnections:\n"
+        + "".join(f"  {name}: {settings}\n" for name, (_, settings) in connections.items()),
+        **{
+            f"connections/{name}.yaml": f"connection: {name}\nconnector: {kind}\n"
+            for name, (kind, _) in connections.items()
+        },
+        **(files or {}),
+    }
+    built = accepted_repeats.build(texts, "test", _registry())
+    assert not built.findings, [str(finding) for finding in built.findings]
+    (version,) = (one for one in built.versions if one.process == "load")
+    return package.open_package(version.package, built.environment_settings, _registry())
+
+
 class Load(Owners):
-    """One execution. `connections` maps each name to its connector and its settings as YAML."""
+    """One execution. `connections` maps each name to its connector and its settings as YAML.
+
+    `steps` may be a process that is already built.
+    """
 
     def __init__(
         self,
-        steps: str,
+        steps: str | RunnableProcess,
         connections: Mapping[str, tuple[str, str]],
         *inputs,
         batches=True,
         limits=None,
         files=None,
     ):
-        texts = {
-            "processes/load.yaml": f"molecule: 2\n{_HEAD}{steps}",
-            "environments/test.yaml": "environment: test\nconnections:\n"
-            + "".join(f"  {name}: {settings}\n" for name, (_, settings) in connections.items()),
-            **{
-                f"connections/{name}.yaml": f"connection: {name}\nconnector: {kind}\n"
-                for name, (kind, _) in connections.items()
-            },
-            **(files or {}),
-        }
-        built = accepted_repeats.build(texts, "test", _registry())
-        assert not built.findings, [str(finding) for finding in built.findings]
-        (version,) = (one for one in built.versions if one.process == "load")
-        process = package.open_package(version.package, built.environment_settings, _registry())
+        process = _opened(steps, connections, files) if isinstance(steps, str) else steps
         super().__init__(process, documents(*(inputs or ({},))), NodeSide(), limits=limits)
         self.packages, self.batches = _Packages(_Opened(process)), batches
 
