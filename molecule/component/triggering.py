@@ -128,6 +128,8 @@ class TriggerSubmission:
     """The modification time of a watched file. A failed file that returns with it keeps its age."""
     file_name: str = field(default="", kw_only=True)
     """The name of a watched file, if a later file of that name is a correction of this one."""
+    file: str = field(default="", kw_only=True)
+    """The name of the file whose records the documents are, by which lists show the execution."""
 
 
 class SubmissionRefused(MoleculeError):

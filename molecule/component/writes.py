@@ -85,6 +85,8 @@ class Writes:
     """True if a later run may make the same write again, although a request is not resent."""
     is_queued: bool = False
     """True if a queue or a broker keeps the message for receivers that handle it later."""
+    only_creates: bool = False
+    """True if a second write of a record fails, so that nothing can be added to it later."""
 
 
 APPENDS: Final = Writes(WriteKind.APPEND)

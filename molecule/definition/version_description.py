@@ -79,6 +79,7 @@ class Description:
     """The description and schema of its `mcp` trigger, as JSON."""
     schemas: tuple[Mapping[str, str], ...] = field(default=(), kw_only=True)
     """The `schema`, `version` and `kind` of each named schema that it contains."""
+    watches_files: bool = field(default=False, kw_only=True)
     routes: tuple[str, ...] = field(default=(), kw_only=True)
     """The notification routes that it names."""
     batching: str = field(default="", kw_only=True)
@@ -296,6 +297,7 @@ def _describe(
             {"schema": one.name, "version": one.version, "kind": one.kind}
             for one in definition.schemas
         ),
+        watches_files=declared.handles_files,
         routes=tuple(name for _, name, _, _ in route_checks.references_of(definition)),
         openapi=_openapi(definition) if with_openapi and declared.serves_api else "",
         batching=definition.batching.explanation,

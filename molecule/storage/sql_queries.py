@@ -226,7 +226,7 @@ def _matches_body(row: HistoryRow, query: HistoryQuery) -> bool:
     return query.text is None or query.text.matches(
         f"{row.environment}/{row.process}",
         names=(row.execution, body.get("error_code", "")),
-        payloads=(body.get("error", ""), *(value for _, value in row.track)),
+        payloads=(body.get("error", ""), body.get("file", ""), *(text for _, text in row.track)),
     )
 
 

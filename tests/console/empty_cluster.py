@@ -7,11 +7,13 @@ API, a PostgreSQL server and a folder. The tests read what arrived there through
 import asyncio
 import contextlib
 import json
+import shutil
+import sys
 
 import openpyxl
 from aiohttp import web
 
-from molecule.cli.local import cluster_folder
+from molecule.cli.local import cluster_folder, local_cluster
 from tests.components import postgresql_server
 from tests.console import showcase
 
@@ -107,6 +109,23 @@ class Systems:
         return web.json_response([list(book.active.values) for book in books])
 
 
+def _restore_route(root, node):
+    """Return the route that loses the node's data, and restores the newest backup in `backups`."""
+
+    async def restore(_request):
+        await local_cluster.down(root / "cluster")
+        shutil.rmtree(node.data)
+        backup = max((root / "files" / "backups").rglob("*.backup"))
+        words = ("-m", "molecule", "cluster", "restore", backup, "--config", node.config)
+        command = await asyncio.create_subprocess_exec(sys.executable, *words, stdout=sys.stderr)
+        if await command.wait():
+            raise web.HTTPInternalServerError
+        await local_cluster.up(root / "cluster")
+        return web.Response()
+
+    return web.post("/control/restore", restore)
+
+
 async def run(root):
     async with contextlib.AsyncExitStack() as stack:
         folder = root / "files"
@@ -117,6 +136,7 @@ async def run(root):
         started = await showcase.start(stack, root / "cluster", nodes=1, timing_profile="relaxed")
         application = web.Application()
         application.add_routes(Systems(database, folder).routes())
+        application.add_routes([_restore_route(root, started.cluster.files.nodes[0])])
         description = {
             "url": started.cluster.files.nodes[0].url,
             "context": str(root / "cluster" / cluster_folder.CONTEXT_FILE),

@@ -30,6 +30,34 @@ fields:
   number: text
   total: decimal
 """
+_WATCH = """\
+molecule: 2
+process: load-prices
+owner: shop@example.com
+trigger:
+  type: file.watch
+  connection: inbox
+  pattern: "*.csv"
+  stable_for: 100ms
+  after: {completed: {move: done/}, failed: {move: failed/}}
+steps: [{id: note, type: log, message: loaded}]
+"""
+
+
+async def _add_watched_files(call, inbox):
+    """Have a trigger load one file, skip its copy, and refuse others."""
+    inbox.mkdir()
+    contents = [b"sku\nA1\n"] * 2 + [b"sku\n\xff%d\n" % number for number in range(3)]
+    for number, content in enumerate(contents):
+        (inbox / f"prices-{number}.csv").write_bytes(content)
+    environment = {"environment": "imports", "triggers": {"load-prices": True}}
+    environment["connections"] = {"inbox": {"root": str(inbox)}}
+    files = {
+        "processes/load-prices.yaml": _WATCH,
+        "connections/inbox.yaml": "{connection: inbox, connector: file}",
+        "environments/imports.yaml": json.dumps(environment),
+    }
+    await call("POST", "/apply?environment=imports", {"files": files})
 
 
 async def _add_remaining_data(call, root):
@@ -50,7 +78,8 @@ async def _add_remaining_data(call, root):
     await call("PUT", "/cluster/backup/settings", {"to": str(root / "backups")})
     # No form that the test submits may reach anything but the test's own servers and files.
     allowed = {"hosts": ["127.0.0.1"], "file_roots": [str(root)]}
-    for environment in ("dev", "staging", "prod"):
+    await _add_watched_files(call, root / "inbox")
+    for environment in ("dev", "staging", "prod", "imports"):
         await call("PUT", f"/environments/{environment}/outbound", allowed)
     await call("POST", "/tokens", {"name": "pipeline", "role": "deployer"})
     # An action on a detail page uses up its execution, and the lists need others.

@@ -37,13 +37,13 @@ test("an operator corrects an unreadable row", async ({ page, user, cluster, arr
   save("orders-1.csv", "id,name,total\nA1,Ada,1\nA2,Smith, J.,2\nA3,Bo,3\nA4,Cy,4\n");
   const apply = ["apply", "-f", join(cluster.folder, "job"), "--environment", "dev"];
   execFileSync(PYTHON, ["-m", "molecule", ...apply, "--context", cluster.context], { cwd: ROOT });
-  async function open(key: string) {
-    await page.goto(`/executions?q=${encodeURIComponent(key)}`);
-    const row = page.getByRole("row").filter({ hasText: key }).filter({ hasText: "Completed" });
+  async function open(file: string) {
+    await page.goto(`/executions?q=${file}`);
+    const row = page.getByRole("row").filter({ hasText: file }).filter({ hasText: "Completed" });
     await row.first().locator('a[href^="/executions/"]').first().click({ timeout: 30_000 });
   }
 
-  await open("order: A1");
+  await open("orders-1.csv");
   await page.getByRole("tab", { name: "Dead letters 1" }).click();
   await expect(page.getByRole("button", { name: "Download rejected rows" })).toBeVisible();
   await expect(page.getByRole("link", { name: "Trigger of orders" })).toBeVisible();
@@ -66,7 +66,7 @@ test("an operator corrects an unreadable row", async ({ page, user, cluster, arr
   expect(await arrived("orders")).toContainEqual({ id: "A2", name: "Smith, J.", total: 2 });
 
   save("orders-2.csv", "id,name,total\nA4,Cy,4\nA3,Bo,3\n");
-  await open("order: A4");
+  await open("orders-2.csv");
   await expect(page.getByText("0 sent, 2 left out")).toBeVisible();
   await page.screenshot({ path: info.outputPath("steps.png") });
   await page.getByRole("tab", { name: "Balance" }).click();

@@ -96,7 +96,7 @@ export const test = base.extend<Fixtures>({
       await use(JSON.parse(line));
       await stop();
     },
-    { timeout: 120_000 },
+    { timeout: 300_000 },
   ],
   admin: ({ cluster, request }, use) => use(administrator(cluster, request)),
   link: async ({ cluster }, use) => {

@@ -84,6 +84,8 @@ test("an operator repairs a load and corrects its rows", async ({
 
   await user.press("Correct rows");
   await page.getByLabel("email of id 003").fill("003@example.com");
+  await expect(page.getByLabel("Type in id 003: email")).toHaveValue("text");
+  await page.screenshot({ path: test.info().outputPath("grid.png") });
   await page.keyboard.press("Escape");
   await user.press("Keep editing");
   await page.getByLabel("email of id 002").fill("002@example.com");

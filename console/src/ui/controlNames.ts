@@ -54,6 +54,7 @@ export const WORDING: [RegExp, Replacement][] = [
   [/^dead letter \S+ cannot be redriven/g, "this dead letter cannot be sent again"],
   [/^dead letter \S+ (?=is a record)/g, "this "],
   [/^dead letter \S+ (?=never reached)/g, "this dead letter "],
+  [/have the file read again, and discard this dead letter/g, "choose “Read again”"],
   [/(?<=its execution) \S+(?= was purged)/g, ""],
   [/(?<=rows it read): molecule execution resume/g, ", resume"],
   [/`molecule repair` (?=takes a safe way)/g, "“Repair”, on the execution's page, "],

@@ -43,7 +43,7 @@ other paths keep every field except `_FREE_TEXT_FIELDS`.
 """
 _FREE_TEXT_FIELDS: Final = frozenset(
     {
-        *("error", "last_error", "trigger_last_error", "files", "track"),
+        *("error", "last_error", "trigger_last_error", "file", "files", "track"),
         *("last_warning", "trigger_last_warning", "last_refusal", "trigger_last_refusal"),
         *("last_gap", "trigger_last_gap", "last_duplicate", "trigger_last_duplicate"),
         *("filter", "collects", "concurrency_key", "key"),

@@ -21,7 +21,7 @@ app = App(name="trigger", help="Inspect, pause, fire and rewind triggers.")
 _COLUMNS: Final = (
     *("environment", "process", "state", "node", "last_success_at_ms", "lag", "failures"),
     *("last_error_code", "last_error", "refusing", "refusals", "last_refusal"),
-    *("last_warning", "paused_by"),
+    *("last_duplicate", "last_warning", "paused_by"),
 )
 _Environment = Annotated[str, Parameter(help="Environment of the process. Default: dev.")]
 _Reason = Annotated[
@@ -132,7 +132,8 @@ def rewind(
         Parameter(
             help=(
                 "Position to rewind to. For a schedule: `2h` (ago) or a timestamp. For "
-                "sql.watch: a watermark value, or `beginning`. For singer.tap: `beginning`."
+                "sql.watch: a watermark value, or `beginning`. For singer.tap: `beginning`. For a "
+                "watched folder: the name of one failed file, which is read again."
             )
         ),
     ],

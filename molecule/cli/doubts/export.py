@@ -16,6 +16,7 @@ from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.options import SHARED, CommonOptions, non_empty
 from molecule.cli.doubts import answer_sheet
 from molecule.client import routes
+from molecule.model.runtime import execution_labels
 
 View = Mapping[str, Any]
 
@@ -104,7 +105,7 @@ def identify(execution: View, doubt: View) -> str:
 
 def _row(execution: View, doubt: View) -> dict[str, str]:
     return {
-        **{f"track.{name}": value for name, value in execution["track"].items()},
+        **{f"track.{name}": value for name, value in execution_labels.label(execution).items()},
         **{name: execution[name] for name in ("idempotency_key", "environment", "process")},
         **{name: doubt[name] for name in ("step", "target", "effect_key", "document")},
         "sent_after": output.format_timestamp(doubt["sent_after_ms"]),

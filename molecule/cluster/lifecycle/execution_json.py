@@ -68,6 +68,8 @@ def execution_view(state: ClusterState, execution: Execution) -> dict[str, Any]:
         for doubt in view["doubts"]:
             intent = execution.intents[doubt["effect_key"]]
             doubt["occurrence"] = intent.occurrence(state.generation.number)
+    if execution.file:
+        view["file"] = execution.file
     if execution.token_owner:
         view["token_owner"] = execution.token_owner
     if progress and progress.tally and state.rules_version >= replay_table.MISSING_FIELDS:

@@ -33,6 +33,7 @@ FIELDS: Final[dict[str, int]] = {
     "SetCredential.from_ledger": 13,
     "SubmitExecution.event_record": 13,
     "SubmitExecution.event_version": 13,
+    "SubmitExecution.file": 13,
     "SubmitExecution.shares_attempt": 13,
     "WriteEntry.lands_within_ms": 13,
 }

@@ -398,6 +398,8 @@ class Execution:
     """None while its data is as old as its acceptance."""
     record_label: str = ""
     """Names the only record that it can write, if that is known; see `record_queues.py`."""
+    file: str = ""
+    """The name of the watched file whose records are the input."""
     carrier: ExecutionId = NO_CARRIER
     """The execution whose attempt it shares; see `shared_attempts.py`."""
 

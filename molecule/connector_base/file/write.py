@@ -96,6 +96,7 @@ class BaseWrite(CoreCapabilities):
             records=named_by("path", is_whole=self._if_exists == "replace"),
             is_private=self._path.includes("$execution.id"),
             key_sources=self._path.interpolated,
+            only_creates=self._if_exists == "fail",
         )
         if not is_repeatable:
             self.effect = Effect.ONCE

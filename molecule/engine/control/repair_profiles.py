@@ -257,7 +257,9 @@ class _Analysis:
         if not (node.spec.divisible or _has_total(node)):
             return bool(writes)
         return not node.spec.keeps and not all(
-            one.kind in _ADDING or one.is_private or (one.by_row and self._gets_list(node))
+            (one.kind in _ADDING and not one.only_creates)
+            or one.is_private
+            or (one.by_row and self._gets_list(node))
             for one in writes
         )
 

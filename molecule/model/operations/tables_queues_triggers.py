@@ -63,8 +63,9 @@ class RewindArguments(ReasonArguments, total=False):
             Metadata[str],
             Field(
                 min_length=1,
-                description="Offset to rewind to: a timestamp for a schedule, or a watermark "
-                "value or `beginning` for `sql.watch`.",
+                description="Offset to rewind to: a timestamp for a schedule, a watermark "
+                "value or `beginning` for `sql.watch`, or the name or digest of a failed file that "
+                "a watched folder must read again.",
             ),
         ]
     ]

@@ -51,9 +51,10 @@ class BulkShape(FromSite, Combined, AppliedAtSites):
     """A bulk action, or its preview if `plan` was set.
 
     A preview has only `action`, `items`, `matching`, `is_partial` (more may match), `kinds`,
-    `samples`, `effects` (the possible consequences), `mentioned` (the items in `effects`) and
-    `skippable` (the steps that the option `skip` accepts). In a started action, `state` is
-    `running`, `done` or `stopped`, and each item is `done`, `refused` or still `open`.
+    `samples`, `effects` (the possible consequences), `mentioned` (the items in `effects`),
+    `skippable` (the steps that the option `skip` accepts) and `refused` (the items known to be
+    rejected). In a started action, `state` is `running`, `done` or `stopped`, and each item is
+    `done`, `refused` or still `open`.
 
     For a retry, a redrive or a repair, `done` means only that an item was started. `results` counts
     these by their `result`, or as `purged`, or as `unchecked` until a later request.

@@ -88,7 +88,10 @@ class AwaitedSignal(TypedDict):
 
 
 class ExecutionHead(FromSite):
-    """A summary of an execution, as shown in lists. Empty strings and 0 mean not set."""
+    """A summary of an execution, as shown in lists. Empty strings and 0 mean not set.
+
+    `file` is present if the input is a whole watched file. `track` has the first record's keys.
+    """
 
     id: Metadata[str]
     durability: NotRequired[Metadata[str | None]]
@@ -100,6 +103,7 @@ class ExecutionHead(FromSite):
     node: Metadata[str]
     attempts: Metadata[int]
     track: BusinessKey[dict[str, str]]
+    file: NotRequired[BusinessKey[str]]
     accepted_at_ms: Metadata[int]
     changed_at_ms: Metadata[int]
 

@@ -12,7 +12,7 @@ from molecule.model.responses.sensitivity import (
 )
 
 NextStepKind = Literal[
-    "credential", "connection", "table", "key_table", "value", "step", "environment"
+    "credential", "connection", "table", "key_table", "value", "step", "environment", "file"
 ]
 
 
@@ -33,6 +33,7 @@ class NextStep(TypedDict):
 
     `name` is the credential, connection, table or step to change, and `link` is the path of its
     page in the console. `location` identifies the data, such as a file, row and column, or a key.
+    For a refused `file`, `name` is the digest with which a rewind of the trigger reads it again.
     """
 
     kind: Metadata[NextStepKind]

@@ -44,6 +44,21 @@ def offset_group(environment: str, process: str, trigger: str) -> str:
     return f"{environment}/{process}/{name}" if name else ""
 
 
+def rereads_group(environment: str, process: str) -> str:
+    """Return the id of the record that lists the failed files that a trigger must read again."""
+    return f"{environment}/{process}/rereads"
+
+
+def files_to_reread(name: str) -> list[str]:
+    """Return the names or digests in the field `name` of that record."""
+    return list(decode_value(name.encode())) if name else []
+
+
+def with_reread(name: str, file: str) -> str:
+    """Return that field with one more file."""
+    return encode_value(list(dict.fromkeys((*files_to_reread(name), file)))).decode()
+
+
 def slot_group(environment: str, process: str) -> str:
     """Return the id of the record that holds the position of an `sql.cdc` trigger."""
     return f"{environment}/{process}/replication-slot"

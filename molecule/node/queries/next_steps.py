@@ -89,7 +89,13 @@ class NextSteps:
         step = dead_letter_origin.decode_origin(row.step).failed_at
         failure = FailedStep(row.environment, row.process, step, row.error_code, details)
         is_unread = (row.step, row.error_code) == ("trigger", "bad_record")
-        if is_unread and row.inline and not error_details.has_line(row.inline):
+        if (
+            is_unread
+            and row.inline
+            and "line" not in (facts := error_details.trigger_facts(row.inline))
+        ):
+            if "file" in facts:
+                return next_steps.for_refused_file(failure, row.execution.rpartition("/")[2])
             return next_steps.for_refused_input(failure)
         return await self._derive(failure, version="")
 

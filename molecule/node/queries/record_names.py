@@ -11,6 +11,7 @@ from typing import Final
 from molecule.cluster.rules.executions import dead_letter_resolution
 from molecule.cluster.rules.executions.event_reruns import REDRIVE_KEY_PREFIX
 from molecule.model.errors import MoleculeError
+from molecule.model.runtime import execution_labels
 from molecule.model.runtime.failures import error_details
 from molecule.node.operation_handlers import View
 from molecule.node.queries.next_steps import NextSteps
@@ -55,7 +56,7 @@ class RecordNames:
             return ""
         if row is not None and (record := of_dead_letter(row)):
             return record
-        keys = error_details.record_name(view.get("track", {}).items())
+        keys = error_details.record_name(execution_labels.label(view).items())
         # A cancelled execution has no failed document. Derived keys are digests, and name nothing.
         if not keys and (key := view.get("concurrency_key") or "")[:1].isalnum():
             keys = f"key {key}"

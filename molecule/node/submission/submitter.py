@@ -633,6 +633,7 @@ class Submitter:
             event_version=stamp.event_version,
             event_record=stamp.event_record,
             track=stamp.track,
+            file=submission.file,
             actor=protobuf_conversion.actor_to_wire(actor),
             token_owner=actor.owner.subject if actor.owner else "",
             priority=submission.priority or version.priority,

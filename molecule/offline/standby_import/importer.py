@@ -188,6 +188,7 @@ class Importer:
             key_kept_ms=record.key_kept_ms if record is not None else 0,
             concurrency_key="" if rest.names_person(ordering_key) else ordering_key,
             track={} if any(map(rest.names_person, view["track"].values())) else view["track"],
+            file="" if rest.names_person(file := view.get("file", "")) else file,
             actor=c.Actor(kind=kind, name=actor),
             imported=imported,
             **{field: view[field] for field in _COPIED if field in view},

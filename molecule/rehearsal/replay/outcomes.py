@@ -23,6 +23,7 @@ from molecule.model.errors import StepError
 from molecule.model.naming.ids import DocumentId
 from molecule.model.replay_skips import Skip
 from molecule.model.responses.replays import ChangedOutcome, ReplayDifference, ReplayExample
+from molecule.model.runtime import execution_labels
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.rehearsal.mock_targets import readable
 from molecule.rehearsal.replay import differences
@@ -175,7 +176,7 @@ class BothRuns:
             "execution": self.execution["id"],
             "at_ms": self.execution["accepted_at_ms"],
             "outcome": outcome,
-            "keys": self.execution["track"] or {},
+            "keys": execution_labels.label(self.execution),
             "records": changes.records,
             "error": None,
             "differences": [self._describe(one) for one in changes.first],

@@ -106,6 +106,18 @@ def for_refused_input(failure: FailedStep) -> NextStep:
     return _at_step(failure, "step", text) | {"location": failure.details.get("place", "")}
 
 
+def for_refused_file(failure: FailedStep, digest: str) -> NextStep:
+    """Return what to do about a refused file that is in the folder for failed files."""
+    text = (
+        "Correct the trigger's settings, or the file in the folder for failed files. Then have "
+        "the file read again, and discard this dead letter."
+    )
+    command = ("trigger", "rewind", failure.process, "--environment", failure.environment)
+    link = _at_step(failure, "step", text)["link"]
+    step = _result("file", text, link, name=digest, command=(*command, "--to", digest))
+    return step | {"location": failure.details.get("place", "")}
+
+
 def next_step(failure: FailedStep) -> NextStep:
     """Return what to do about a failure, and the console page on which to do it."""
     record = failure.details.get(RECORD_NAME)

@@ -2457,6 +2457,7 @@ class SubmitExecution(_message.Message):
     EVENT_RECORD_FIELD_NUMBER: _builtins.int
     FILE_MODIFIED_MS_FIELD_NUMBER: _builtins.int
     FILE_NAME_DIGEST_FIELD_NUMBER: _builtins.int
+    FILE_FIELD_NUMBER: _builtins.int
     TOKEN_OWNER_FIELD_NUMBER: _builtins.int
     HAS_WAITING_CALLER_FIELD_NUMBER: _builtins.int
     SHARES_ATTEMPT_FIELD_NUMBER: _builtins.int
@@ -2512,6 +2513,8 @@ class SubmitExecution(_message.Message):
     """Of the watched file that `group` stands for."""
     file_name_digest: _builtins.bytes
     """Set if a later file of that name is a correction of this one."""
+    file: _builtins.str
+    """The name of the watched file whose records are the input."""
     token_owner: _builtins.str
     """The user who created the submitting API token, such as user:anna."""
     has_waiting_caller: _builtins.bool
@@ -2591,6 +2594,7 @@ class SubmitExecution(_message.Message):
         event_record: _builtins.bytes = ...,
         file_modified_ms: _builtins.int = ...,
         file_name_digest: _builtins.bytes = ...,
+        file: _builtins.str = ...,
         token_owner: _builtins.str = ...,
         has_waiting_caller: _builtins.bool = ...,
         shares_attempt: _builtins.bool = ...,
@@ -2603,7 +2607,7 @@ class SubmitExecution(_message.Message):
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "hint", b"hint", "imported", b"imported", "input", b"input", "item", b"item", "redrive", b"redrive", "repair", b"repair", "resume", b"resume"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "begins_at", b"begins_at", "body_digest", b"body_digest", "came_at_ms", b"came_at_ms", "concurrency_key", b"concurrency_key", "environment", b"environment", "event_record", b"event_record", "event_version", b"event_version", "execution", b"execution", "expires_at_ms", b"expires_at_ms", "expires_in_ms", b"expires_in_ms", "file_modified_ms", b"file_modified_ms", "file_name_digest", b"file_name_digest", "group", b"group", "has_waiting_caller", b"has_waiting_caller", "hint", b"hint", "idempotency_key", b"idempotency_key", "imported", b"imported", "input", b"input", "item", b"item", "key_kept_ms", b"key_kept_ms", "more_items", b"more_items", "names_event", b"names_event", "next_through", b"next_through", "origin", b"origin", "priority", b"priority", "process", b"process", "redrive", b"redrive", "repair", b"repair", "rerun_failed_before_ms", b"rerun_failed_before_ms", "reruns_at_once", b"reruns_at_once", "resume", b"resume", "running_since_ms", b"running_since_ms", "shares_attempt", b"shares_attempt", "token_owner", b"token_owner", "trace", b"trace", "track", b"track", "trigger_token", b"trigger_token", "version", b"version"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "begins_at", b"begins_at", "body_digest", b"body_digest", "came_at_ms", b"came_at_ms", "concurrency_key", b"concurrency_key", "environment", b"environment", "event_record", b"event_record", "event_version", b"event_version", "execution", b"execution", "expires_at_ms", b"expires_at_ms", "expires_in_ms", b"expires_in_ms", "file", b"file", "file_modified_ms", b"file_modified_ms", "file_name_digest", b"file_name_digest", "group", b"group", "has_waiting_caller", b"has_waiting_caller", "hint", b"hint", "idempotency_key", b"idempotency_key", "imported", b"imported", "input", b"input", "item", b"item", "key_kept_ms", b"key_kept_ms", "more_items", b"more_items", "names_event", b"names_event", "next_through", b"next_through", "origin", b"origin", "priority", b"priority", "process", b"process", "redrive", b"redrive", "repair", b"repair", "rerun_failed_before_ms", b"rerun_failed_before_ms", "reruns_at_once", b"reruns_at_once", "resume", b"resume", "running_since_ms", b"running_since_ms", "shares_attempt", b"shares_attempt", "token_owner", b"token_owner", "trace", b"trace", "track", b"track", "trigger_token", b"trigger_token", "version", b"version"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

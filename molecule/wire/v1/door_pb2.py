@@ -25,7 +25,7 @@ _sym_db = _symbol_database.Default()
 from molecule.wire.v1 import commands_pb2 as molecule_dot_wire_dot_v1_dot_commands__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1bmolecule/wire/v1/door.proto\x12\x10molecule.wire.v1\x1a\x1fmolecule/wire/v1/commands.proto\"\xc0\x01\n\x0b\x43redentials\x12\x0e\n\x06\x62\x65\x61rer\x18\x01 \x01(\t\x12\x0f\n\x07\x61\x64\x64ress\x18\x02 \x01(\t\x12\x0f\n\x07request\x18\x03 \x01(\t\x12\x0e\n\x05trace\x18\xaa\x01 \x01(\x0c\x12\x13\n\ncommand_id\x18\xb7\x02 \x01(\t\x12\x0f\n\x06reason\x18\xb6\x02 \x01(\t\x12\x14\n\x0b\x63\x65rtificate\x18\xc0\x02 \x01(\t\x12\r\n\x04site\x18\xca\x02 \x01(\t\x12\r\n\x04tool\x18\xe8\x02 \x01(\t\x12\x15\n\ris_background\x18L \x01(\x08\"\x96\x03\n\nSubmission\x12\x17\n\x0fidempotency_key\x18\x01 \x01(\t\x12\r\n\x05input\x18\x02 \x01(\x0c\x12\x0e\n\x06origin\x18\x03 \x01(\t\x12\x10\n\x08priority\x18\x04 \x01(\x05\x12\x15\n\rexpires_in_ms\x18\x05 \x01(\x03\x12\x15\n\rexpires_at_ms\x18\x06 \x01(\x03\x12\x0f\n\x07\x63ontent\x18\x07 \x01(\t\x12\x11\n\tbegins_at\x18\n \x01(\t\x12\x17\n\x0f\x63oncurrency_key\x18\x0b \x01(\t\x12\x36\n\x05track\x18\x0c \x03(\x0b\x32\'.molecule.wire.v1.Submission.TrackEntry\x12\x12\n\ncame_at_ms\x18\r \x01(\x03\x12)\n\x06repair\x18\xcc\x08 \x01(\x0b\x32\x18.molecule.wire.v1.Repair\x12.\n\x06resume\x18\xcd\x08 \x01(\x0b\x32\x1d.molecule.wire.v1.ResumePoint\x1a,\n\nTrackEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\t:\x02\x38\x01\"\xf2\x02\n\rSubmitRequest\x12\x32\n\x0b\x63redentials\x18\x01 \x01(\x0b\x32\x1d.molecule.wire.v1.Credentials\x12\x13\n\x0b\x65nvironment\x18\x02 \x01(\t\x12\x0f\n\x07process\x18\x03 \x01(\t\x12\x0f\n\x07version\x18\x04 \x01(\t\x12\x31\n\x0bsubmissions\x18\x05 \x03(\x0b\x32\x1c.molecule.wire.v1.Submission\x12\x0f\n\x07wait_ms\x18\x06 \x01(\x03\x12\x10\n\x08retry_of\x18\x07 \x01(\t\x12\x10\n\x08listener\x18\x08 \x01(\t\x12\x10\n\x08\x61\x64mitted\x18\t \x01(\t\x12\x38\n\nunverified\x18\xd4\x02 \x01(\x0b\x32#.molecule.wire.v1.UnverifiedRequest\x12\x13\n\nroutes_tag\x18\xd5\x02 \x01(\t\x12\x15\n\ris_over_limit\x18\n \x01(\x08\x12\x16\n\rmay_overwrite\x18\xcc\x08 \x01(\x08\"\x94\x01\n\x11UnverifiedRequest\x12\x41\n\x07headers\x18\x01 \x03(\x0b\x32\x30.molecule.wire.v1.UnverifiedRequest.HeadersEntry\x12\x0c\n\x04\x62ody\x18\x02 \x01(\x0c\x1a.\n\x0cHeadersEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\t:\x02\x38\x01\"\xae\x03\n\x0cSubmitResult\x12\x11\n\texecution\x18\x01 \x01(\t\x12\x14\n\x0crepeated_key\x18\x02 \x01(\x08\x12\r\n\x05state\x18\x03 \x01(\t\x12\x0e\n\x06result\x18\x04 \x01(\x0c\x12\x12\n\nerror_code\x18\x05 \x01(\t\x12\r\n\x05\x65rror\x18\x06 \x01(\t\x12\x14\n\x0crefused_code\x18\x07 \x01(\t\x12\x17\n\x0frefused_message\x18\x08 \x01(\t\x12\x19\n\x11refused_retryable\x18\t \x01(\x08\x12\x18\n\x10refused_definite\x18\n \x01(\x08\x12\x14\n\x0crefused_http\x18\x0b \x01(\x05\x12\x15\n\rrefused_facts\x18\x0f \x01(\x0c\x12,\n\x06\x61nswer\x18\r \x01(\x0b\x32\x1c.molecule.wire.v1.HttpAnswer\x12\x17\n\x0fidempotency_key\x18\x0c \x01(\t\x12\x10\n\x08volatile\x18\x0e \x01(\x08\x12\x15\n\rcaught_errors\x18\x10 \x01(\x03\x12\x18\n\x0fsource_warnings\x18\x94\x05 \x03(\t\x12\x18\n\x10has_dead_letters\x18\x11 \x01(\x08\">\n\x0bSubmitReply\x12/\n\x07results\x18\x01 \x03(\x0b\x32\x1e.molecule.wire.v1.SubmitResult\"g\n\x0c\x41waitRequest\x12\x32\n\x0b\x63redentials\x18\x01 \x01(\x0b\x32\x1d.molecule.wire.v1.Credentials\x12\x12\n\nexecutions\x18\x02 \x03(\t\x12\x0f\n\x07wait_ms\x18\x03 \x01(\x03\"=\n\nAwaitReply\x12/\n\x07results\x18\x01 \x03(\x0b\x32\x1e.molecule.wire.v1.SubmitResult\"\xeb\x01\n\x0bReadRequest\x12\x32\n\x0b\x63redentials\x18\x01 \x01(\x0b\x32\x1d.molecule.wire.v1.Credentials\x12\x10\n\x08resource\x18\x02 \x01(\t\x12\n\n\x02id\x18\x03 \x01(\t\x12\x37\n\x05query\x18\x04 \x03(\x0b\x32(.molecule.wire.v1.ReadRequest.QueryEntry\x12\r\n\x05\x66resh\x18\x05 \x01(\x08\x12\x14\n\x0b\x61llow_stale\x18\xc6\x05 \x01(\x08\x1a,\n\nQueryEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\t:\x02\x38\x01\"9\n\tReadReply\x12\x0c\n\x04json\x18\x01 \x01(\x0c\x12\x0e\n\x06\x61ge_ms\x18\x02 \x01(\x03\x12\x0e\n\x06result\x18\x03 \x01(\x0c\"\xe1\x01\n\nActRequest\x12\x32\n\x0b\x63redentials\x18\x01 \x01(\x0b\x32\x1d.molecule.wire.v1.Credentials\x12\x0e\n\x06\x61\x63tion\x18\x02 \x01(\t\x12\n\n\x02id\x18\x03 \x01(\t\x12\x0c\n\x04json\x18\x04 \x01(\x0c\x12\x36\n\x05\x66iles\x18\x05 \x03(\x0b\x32\'.molecule.wire.v1.ActRequest.FilesEntry\x12\x0f\n\x07wait_ms\x18\x06 \x01(\x03\x1a,\n\nFilesEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\x0c:\x02\x38\x01\x32\xd3\x01\n\x04\x44oor\x12\x45\n\x05\x41wait\x12\x1e.molecule.wire.v1.AwaitRequest\x1a\x1c.molecule.wire.v1.AwaitReply\x12\x42\n\x04Read\x12\x1d.molecule.wire.v1.ReadRequest\x1a\x1b.molecule.wire.v1.ReadReply\x12@\n\x03\x41\x63t\x12\x1c.molecule.wire.v1.ActRequest\x1a\x1b.molecule.wire.v1.ReadReplyb\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1bmolecule/wire/v1/door.proto\x12\x10molecule.wire.v1\x1a\x1fmolecule/wire/v1/commands.proto\"\xc0\x01\n\x0b\x43redentials\x12\x0e\n\x06\x62\x65\x61rer\x18\x01 \x01(\t\x12\x0f\n\x07\x61\x64\x64ress\x18\x02 \x01(\t\x12\x0f\n\x07request\x18\x03 \x01(\t\x12\x0e\n\x05trace\x18\xaa\x01 \x01(\x0c\x12\x13\n\ncommand_id\x18\xb7\x02 \x01(\t\x12\x0f\n\x06reason\x18\xb6\x02 \x01(\t\x12\x14\n\x0b\x63\x65rtificate\x18\xc0\x02 \x01(\t\x12\r\n\x04site\x18\xca\x02 \x01(\t\x12\r\n\x04tool\x18\xe8\x02 \x01(\t\x12\x15\n\ris_background\x18L \x01(\x08\"\xa5\x03\n\nSubmission\x12\x17\n\x0fidempotency_key\x18\x01 \x01(\t\x12\r\n\x05input\x18\x02 \x01(\x0c\x12\x0e\n\x06origin\x18\x03 \x01(\t\x12\x10\n\x08priority\x18\x04 \x01(\x05\x12\x15\n\rexpires_in_ms\x18\x05 \x01(\x03\x12\x15\n\rexpires_at_ms\x18\x06 \x01(\x03\x12\x0f\n\x07\x63ontent\x18\x07 \x01(\t\x12\x11\n\tbegins_at\x18\n \x01(\t\x12\x17\n\x0f\x63oncurrency_key\x18\x0b \x01(\t\x12\x36\n\x05track\x18\x0c \x03(\x0b\x32\'.molecule.wire.v1.Submission.TrackEntry\x12\x12\n\ncame_at_ms\x18\r \x01(\x03\x12\r\n\x04\x66ile\x18\xcb\x07 \x01(\t\x12)\n\x06repair\x18\xcc\x08 \x01(\x0b\x32\x18.molecule.wire.v1.Repair\x12.\n\x06resume\x18\xcd\x08 \x01(\x0b\x32\x1d.molecule.wire.v1.ResumePoint\x1a,\n\nTrackEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\t:\x02\x38\x01\"\xf2\x02\n\rSubmitRequest\x12\x32\n\x0b\x63redentials\x18\x01 \x01(\x0b\x32\x1d.molecule.wire.v1.Credentials\x12\x13\n\x0b\x65nvironment\x18\x02 \x01(\t\x12\x0f\n\x07process\x18\x03 \x01(\t\x12\x0f\n\x07version\x18\x04 \x01(\t\x12\x31\n\x0bsubmissions\x18\x05 \x03(\x0b\x32\x1c.molecule.wire.v1.Submission\x12\x0f\n\x07wait_ms\x18\x06 \x01(\x03\x12\x10\n\x08retry_of\x18\x07 \x01(\t\x12\x10\n\x08listener\x18\x08 \x01(\t\x12\x10\n\x08\x61\x64mitted\x18\t \x01(\t\x12\x38\n\nunverified\x18\xd4\x02 \x01(\x0b\x32#.molecule.wire.v1.UnverifiedRequest\x12\x13\n\nroutes_tag\x18\xd5\x02 \x01(\t\x12\x15\n\ris_over_limit\x18\n \x01(\x08\x12\x16\n\rmay_overwrite\x18\xcc\x08 \x01(\x08\"\x94\x01\n\x11UnverifiedRequest\x12\x41\n\x07headers\x18\x01 \x03(\x0b\x32\x30.molecule.wire.v1.UnverifiedRequest.HeadersEntry\x12\x0c\n\x04\x62ody\x18\x02 \x01(\x0c\x1a.\n\x0cHeadersEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\t:\x02\x38\x01\"\xae\x03\n\x0cSubmitResult\x12\x11\n\texecution\x18\x01 \x01(\t\x12\x14\n\x0crepeated_key\x18\x02 \x01(\x08\x12\r\n\x05state\x18\x03 \x01(\t\x12\x0e\n\x06result\x18\x04 \x01(\x0c\x12\x12\n\nerror_code\x18\x05 \x01(\t\x12\r\n\x05\x65rror\x18\x06 \x01(\t\x12\x14\n\x0crefused_code\x18\x07 \x01(\t\x12\x17\n\x0frefused_message\x18\x08 \x01(\t\x12\x19\n\x11refused_retryable\x18\t \x01(\x08\x12\x18\n\x10refused_definite\x18\n \x01(\x08\x12\x14\n\x0crefused_http\x18\x0b \x01(\x05\x12\x15\n\rrefused_facts\x18\x0f \x01(\x0c\x12,\n\x06\x61nswer\x18\r \x01(\x0b\x32\x1c.molecule.wire.v1.HttpAnswer\x12\x17\n\x0fidempotency_key\x18\x0c \x01(\t\x12\x10\n\x08volatile\x18\x0e \x01(\x08\x12\x15\n\rcaught_errors\x18\x10 \x01(\x03\x12\x18\n\x0fsource_warnings\x18\x94\x05 \x03(\t\x12\x18\n\x10has_dead_letters\x18\x11 \x01(\x08\">\n\x0bSubmitReply\x12/\n\x07results\x18\x01 \x03(\x0b\x32\x1e.molecule.wire.v1.SubmitResult\"g\n\x0c\x41waitRequest\x12\x32\n\x0b\x63redentials\x18\x01 \x01(\x0b\x32\x1d.molecule.wire.v1.Credentials\x12\x12\n\nexecutions\x18\x02 \x03(\t\x12\x0f\n\x07wait_ms\x18\x03 \x01(\x03\"=\n\nAwaitReply\x12/\n\x07results\x18\x01 \x03(\x0b\x32\x1e.molecule.wire.v1.SubmitResult\"\xeb\x01\n\x0bReadRequest\x12\x32\n\x0b\x63redentials\x18\x01 \x01(\x0b\x32\x1d.molecule.wire.v1.Credentials\x12\x10\n\x08resource\x18\x02 \x01(\t\x12\n\n\x02id\x18\x03 \x01(\t\x12\x37\n\x05query\x18\x04 \x03(\x0b\x32(.molecule.wire.v1.ReadRequest.QueryEntry\x12\r\n\x05\x66resh\x18\x05 \x01(\x08\x12\x14\n\x0b\x61llow_stale\x18\xc6\x05 \x01(\x08\x1a,\n\nQueryEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\t:\x02\x38\x01\"9\n\tReadReply\x12\x0c\n\x04json\x18\x01 \x01(\x0c\x12\x0e\n\x06\x61ge_ms\x18\x02 \x01(\x03\x12\x0e\n\x06result\x18\x03 \x01(\x0c\"\xe1\x01\n\nActRequest\x12\x32\n\x0b\x63redentials\x18\x01 \x01(\x0b\x32\x1d.molecule.wire.v1.Credentials\x12\x0e\n\x06\x61\x63tion\x18\x02 \x01(\t\x12\n\n\x02id\x18\x03 \x01(\t\x12\x0c\n\x04json\x18\x04 \x01(\x0c\x12\x36\n\x05\x66iles\x18\x05 \x03(\x0b\x32\'.molecule.wire.v1.ActRequest.FilesEntry\x12\x0f\n\x07wait_ms\x18\x06 \x01(\x03\x1a,\n\nFilesEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\x0c:\x02\x38\x01\x32\xd3\x01\n\x04\x44oor\x12\x45\n\x05\x41wait\x12\x1e.molecule.wire.v1.AwaitRequest\x1a\x1c.molecule.wire.v1.AwaitReply\x12\x42\n\x04Read\x12\x1d.molecule.wire.v1.ReadRequest\x1a\x1b.molecule.wire.v1.ReadReply\x12@\n\x03\x41\x63t\x12\x1c.molecule.wire.v1.ActRequest\x1a\x1b.molecule.wire.v1.ReadReplyb\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -43,33 +43,33 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_CREDENTIALS']._serialized_start=83
   _globals['_CREDENTIALS']._serialized_end=275
   _globals['_SUBMISSION']._serialized_start=278
-  _globals['_SUBMISSION']._serialized_end=684
-  _globals['_SUBMISSION_TRACKENTRY']._serialized_start=640
-  _globals['_SUBMISSION_TRACKENTRY']._serialized_end=684
-  _globals['_SUBMITREQUEST']._serialized_start=687
-  _globals['_SUBMITREQUEST']._serialized_end=1057
-  _globals['_UNVERIFIEDREQUEST']._serialized_start=1060
-  _globals['_UNVERIFIEDREQUEST']._serialized_end=1208
-  _globals['_UNVERIFIEDREQUEST_HEADERSENTRY']._serialized_start=1162
-  _globals['_UNVERIFIEDREQUEST_HEADERSENTRY']._serialized_end=1208
-  _globals['_SUBMITRESULT']._serialized_start=1211
-  _globals['_SUBMITRESULT']._serialized_end=1641
-  _globals['_SUBMITREPLY']._serialized_start=1643
-  _globals['_SUBMITREPLY']._serialized_end=1705
-  _globals['_AWAITREQUEST']._serialized_start=1707
-  _globals['_AWAITREQUEST']._serialized_end=1810
-  _globals['_AWAITREPLY']._serialized_start=1812
-  _globals['_AWAITREPLY']._serialized_end=1873
-  _globals['_READREQUEST']._serialized_start=1876
-  _globals['_READREQUEST']._serialized_end=2111
-  _globals['_READREQUEST_QUERYENTRY']._serialized_start=2067
-  _globals['_READREQUEST_QUERYENTRY']._serialized_end=2111
-  _globals['_READREPLY']._serialized_start=2113
-  _globals['_READREPLY']._serialized_end=2170
-  _globals['_ACTREQUEST']._serialized_start=2173
-  _globals['_ACTREQUEST']._serialized_end=2398
-  _globals['_ACTREQUEST_FILESENTRY']._serialized_start=2354
-  _globals['_ACTREQUEST_FILESENTRY']._serialized_end=2398
-  _globals['_DOOR']._serialized_start=2401
-  _globals['_DOOR']._serialized_end=2612
+  _globals['_SUBMISSION']._serialized_end=699
+  _globals['_SUBMISSION_TRACKENTRY']._serialized_start=655
+  _globals['_SUBMISSION_TRACKENTRY']._serialized_end=699
+  _globals['_SUBMITREQUEST']._serialized_start=702
+  _globals['_SUBMITREQUEST']._serialized_end=1072
+  _globals['_UNVERIFIEDREQUEST']._serialized_start=1075
+  _globals['_UNVERIFIEDREQUEST']._serialized_end=1223
+  _globals['_UNVERIFIEDREQUEST_HEADERSENTRY']._serialized_start=1177
+  _globals['_UNVERIFIEDREQUEST_HEADERSENTRY']._serialized_end=1223
+  _globals['_SUBMITRESULT']._serialized_start=1226
+  _globals['_SUBMITRESULT']._serialized_end=1656
+  _globals['_SUBMITREPLY']._serialized_start=1658
+  _globals['_SUBMITREPLY']._serialized_end=1720
+  _globals['_AWAITREQUEST']._serialized_start=1722
+  _globals['_AWAITREQUEST']._serialized_end=1825
+  _globals['_AWAITREPLY']._serialized_start=1827
+  _globals['_AWAITREPLY']._serialized_end=1888
+  _globals['_READREQUEST']._serialized_start=1891
+  _globals['_READREQUEST']._serialized_end=2126
+  _globals['_READREQUEST_QUERYENTRY']._serialized_start=2082
+  _globals['_READREQUEST_QUERYENTRY']._serialized_end=2126
+  _globals['_READREPLY']._serialized_start=2128
+  _globals['_READREPLY']._serialized_end=2185
+  _globals['_ACTREQUEST']._serialized_start=2188
+  _globals['_ACTREQUEST']._serialized_end=2413
+  _globals['_ACTREQUEST_FILESENTRY']._serialized_start=2369
+  _globals['_ACTREQUEST_FILESENTRY']._serialized_end=2413
+  _globals['_DOOR']._serialized_start=2416
+  _globals['_DOOR']._serialized_end=2627
 # @@protoc_insertion_point(module_scope)

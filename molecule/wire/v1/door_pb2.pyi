@@ -115,6 +115,7 @@ class Submission(_message.Message):
     CONCURRENCY_KEY_FIELD_NUMBER: _builtins.int
     TRACK_FIELD_NUMBER: _builtins.int
     CAME_AT_MS_FIELD_NUMBER: _builtins.int
+    FILE_FIELD_NUMBER: _builtins.int
     REPAIR_FIELD_NUMBER: _builtins.int
     RESUME_FIELD_NUMBER: _builtins.int
     idempotency_key: _builtins.str
@@ -135,6 +136,8 @@ class Submission(_message.Message):
     """Set by the node for a retry that starts in the middle of the process."""
     concurrency_key: _builtins.str
     came_at_ms: _builtins.int
+    """Set by the node for a retry; see SubmitExecution."""
+    file: _builtins.str
     """Set by the node for a retry; see SubmitExecution."""
     @_builtins.property
     def track(self) -> _containers.ScalarMap[_builtins.str, _builtins.str]: ...
@@ -160,12 +163,13 @@ class Submission(_message.Message):
         concurrency_key: _builtins.str = ...,
         track: _abc.Mapping[_builtins.str, _builtins.str] | None = ...,
         came_at_ms: _builtins.int = ...,
+        file: _builtins.str = ...,
         repair: _commands_pb2.Repair | None = ...,
         resume: _commands_pb2.ResumePoint | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["repair", b"repair", "resume", b"resume"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["begins_at", b"begins_at", "came_at_ms", b"came_at_ms", "concurrency_key", b"concurrency_key", "content", b"content", "expires_at_ms", b"expires_at_ms", "expires_in_ms", b"expires_in_ms", "idempotency_key", b"idempotency_key", "input", b"input", "origin", b"origin", "priority", b"priority", "repair", b"repair", "resume", b"resume", "track", b"track"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["begins_at", b"begins_at", "came_at_ms", b"came_at_ms", "concurrency_key", b"concurrency_key", "content", b"content", "expires_at_ms", b"expires_at_ms", "expires_in_ms", b"expires_in_ms", "file", b"file", "idempotency_key", b"idempotency_key", "input", b"input", "origin", b"origin", "priority", b"priority", "repair", b"repair", "resume", b"resume", "track", b"track"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -1585,6 +1585,7 @@ class ExecutionRow(_message.Message):
     HAS_WAITING_CALLER_FIELD_NUMBER: _builtins.int
     DATA_AGE_FIELD_NUMBER: _builtins.int
     RECORD_LABEL_FIELD_NUMBER: _builtins.int
+    FILE_FIELD_NUMBER: _builtins.int
     CARRIER_FIELD_NUMBER: _builtins.int
     id: _builtins.str
     environment: _builtins.str
@@ -1630,6 +1631,8 @@ class ExecutionRow(_message.Message):
     token_owner: _builtins.str
     has_waiting_caller: _builtins.bool
     record_label: _builtins.str
+    file: _builtins.str
+    """As in SubmitExecution."""
     carrier: _builtins.str
     """The execution whose attempt it shares."""
     @_builtins.property
@@ -1692,11 +1695,12 @@ class ExecutionRow(_message.Message):
         has_waiting_caller: _builtins.bool = ...,
         data_age: _write_log_pb2.DataAge | None = ...,
         record_label: _builtins.str = ...,
+        file: _builtins.str = ...,
         carrier: _builtins.str = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["data_age", b"data_age", "input", b"input", "progress", b"progress"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["accepted_at_ms", b"accepted_at_ms", "accepted_serial", b"accepted_serial", "actor", b"actor", "attempts", b"attempts", "begins_at", b"begins_at", "body_digest", b"body_digest", "callers", b"callers", "carrier", b"carrier", "changed_at_ms", b"changed_at_ms", "concurrency_key", b"concurrency_key", "data_age", b"data_age", "deadline_at_ms", b"deadline_at_ms", "depth", b"depth", "environment", b"environment", "expires_at_ms", b"expires_at_ms", "group", b"group", "has_waiting_caller", b"has_waiting_caller", "id", b"id", "idempotency_key", b"idempotency_key", "incarnation", b"incarnation", "input", b"input", "is_late", b"is_late", "is_rerunnable", b"is_rerunnable", "item_key", b"item_key", "item_queue", b"item_queue", "key_kept_ms", b"key_kept_ms", "lasting_effects", b"lasting_effects", "node", b"node", "origin", b"origin", "priority", b"priority", "process", b"process", "progress", b"progress", "ready_serial", b"ready_serial", "reason", b"reason", "record_label", b"record_label", "started_at_ms", b"started_at_ms", "state", b"state", "timeline_rows", b"timeline_rows", "token", b"token", "token_ended", b"token_ended", "token_owner", b"token_owner", "trace", b"trace", "track", b"track", "version", b"version"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["accepted_at_ms", b"accepted_at_ms", "accepted_serial", b"accepted_serial", "actor", b"actor", "attempts", b"attempts", "begins_at", b"begins_at", "body_digest", b"body_digest", "callers", b"callers", "carrier", b"carrier", "changed_at_ms", b"changed_at_ms", "concurrency_key", b"concurrency_key", "data_age", b"data_age", "deadline_at_ms", b"deadline_at_ms", "depth", b"depth", "environment", b"environment", "expires_at_ms", b"expires_at_ms", "file", b"file", "group", b"group", "has_waiting_caller", b"has_waiting_caller", "id", b"id", "idempotency_key", b"idempotency_key", "incarnation", b"incarnation", "input", b"input", "is_late", b"is_late", "is_rerunnable", b"is_rerunnable", "item_key", b"item_key", "item_queue", b"item_queue", "key_kept_ms", b"key_kept_ms", "lasting_effects", b"lasting_effects", "node", b"node", "origin", b"origin", "priority", b"priority", "process", b"process", "progress", b"progress", "ready_serial", b"ready_serial", "reason", b"reason", "record_label", b"record_label", "started_at_ms", b"started_at_ms", "state", b"state", "timeline_rows", b"timeline_rows", "token", b"token", "token_ended", b"token_ended", "token_owner", b"token_owner", "trace", b"trace", "track", b"track", "version", b"version"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -412,8 +412,7 @@ class TriggerRunner(TriggerContext):
         ]
         if repeated:
             submission, execution = repeated[-1]
-            last = f"{_describe_event(submission)}, which repeats execution {execution}"
-            self._record_duplicates(last, len(repeated))
+            self._record_duplicates(_describe_duplicate(submission, execution), len(repeated))
 
     def _record_duplicates(self, last: str, count: int) -> None:
         _log.info("duplicates_skipped", count=count, reason=last)
@@ -610,6 +609,7 @@ class TriggerRunner(TriggerContext):
             names_event=submission.names_event,
             rerun_failed_before_ms=submission.rerun_failed_before_ms,
             file_modified_ms=submission.file_modified_ms,
+            file=submission.file,
         )
         if submission.file_name:
             name = submission.file_name.encode(errors="surrogatepass")
@@ -743,16 +743,18 @@ def _connection_key(opened: OpenedProcess, name: str | None) -> tuple[object, ..
     return environment, name, hashlib.sha256(settings.encode()).digest(), versions
 
 
-def _describe_event(submission: TriggerSubmission) -> str:
-    """Name the file or message of a submission, without quoting its data."""
+def _describe_duplicate(submission: TriggerSubmission, execution: str) -> str:
+    """Name the file or message that repeats an execution, without quoting its data."""
     documents = submission.documents
     match documents[0].properties.get(TRIGGER_PROPERTY) if documents else None:
         case {"file": name}:
-            return f"the file {name}"
+            return (
+                f"the file {name}, which has the same content as the file of execution {execution}"
+            )
         case {"message": {"id": name}}:
-            return f"the message {name}"
+            return f"the message {name}, which repeats execution {execution}"
         case _:
-            return "an event"
+            return f"an event, which repeats execution {execution}"
 
 
 def _group_up_to(group: GroupRecord | None, through: int) -> GroupRecord | None:

@@ -1,7 +1,7 @@
 /** Find pages, processes and executions. The server filters by text and by permission. */
 
 import { request } from "@/api/client";
-import { businessKeys } from "@/pages/executions/execution";
+import { labelOf } from "@/pages/executions/execution";
 import type { Execution } from "@/pages/executions/execution";
 import { executionHref, processHref } from "@/pages/executions/links";
 import { STATES } from "@/ui";
@@ -49,7 +49,7 @@ async function findExecutions(text: string, signal: AbortSignal): Promise<Match[
   });
   const matches = (items as Execution[]).map((each) => ({
     href: executionHref(each.id),
-    title: businessKeys(each) || each.id,
+    title: labelOf(each) || each.id,
     detail: `Execution of ${each.process} in ${placeName(each)} · ${STATES[each.state].label}`,
   }));
   const all = fullSearch("executions", text);

@@ -148,7 +148,7 @@ export function ExecutionPicker({ onLoad }: Props) {
       <Loaded query={executions}>
         {({ items }) =>
           items.length ? (
-            items.map(({ id, process, environment, state, track, accepted_at_ms }) => (
+            items.map(({ id, process, environment, state, track, file, accepted_at_ms }) => (
               <Button
                 key={id}
                 variant="quiet"
@@ -158,7 +158,7 @@ export function ExecutionPicker({ onLoad }: Props) {
               >
                 <span className="truncate">
                   {isAll && `${process} · `}
-                  {Object.values(track)[0] ?? id}
+                  {file ?? Object.values(track)[0] ?? id}
                 </span>
                 <small>
                   {environment} · <Time ms={accepted_at_ms} />

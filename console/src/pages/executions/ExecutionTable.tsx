@@ -2,7 +2,7 @@ import type { ReactNode } from "react";
 import { DataTable, Time } from "@/ui";
 import type { Column } from "@/ui";
 import { Duration, ErrorCell, ExecutionLink, ProcessName } from "./cells";
-import { businessKeys, problemCounts } from "./execution";
+import { labelOf, problemCounts } from "./execution";
 import type { Execution } from "./execution";
 import { ExecutionState } from "./ExecutionState";
 import styles from "./executions.module.css";
@@ -23,8 +23,8 @@ const COLUMNS: Column<Execution>[] = [
     cell: (row) => (
       <span className={styles.lines}>
         <ExecutionLink id={row.id} />
-        <small className={`truncate ${styles.keys}`} title={businessKeys(row)}>
-          {businessKeys(row)}
+        <small className={`truncate ${styles.keys}`} title={labelOf(row)}>
+          {labelOf(row)}
         </small>
       </span>
     ),

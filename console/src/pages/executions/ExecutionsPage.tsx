@@ -2,6 +2,7 @@ import { Inbox, SearchX } from "lucide-react";
 import { useRead } from "@/api/queries";
 import { SITE } from "@/api/site";
 import { useCan, useShares } from "@/app/session";
+import { SkippedInput } from "@/pages/triggers/SkippedInput";
 import { Card, EmptyList, LinkButton, Page, Select, STATES, useUrlState } from "@/ui";
 import { Paged } from "@/ui/Paged";
 import { PARKED, UNFINISHED, useExecutions } from "./execution";
@@ -93,7 +94,9 @@ export default function ExecutionsPage() {
         <SearchFilter
           name="q"
           label="Search"
-          placeholder={readsPayloads ? "Execution ID, business key or error text" : "Execution ID"}
+          placeholder={
+            readsPayloads ? "Execution ID, file, business key or error text" : "Execution ID"
+          }
         />
         <Select
           label="State"
@@ -117,6 +120,7 @@ export default function ExecutionsPage() {
         ) : (
           <TraceButtons text={q} names={names} />
         ))}
+      <SkippedInput {...place} />
       <Card flush>
         <Paged query={executions}>
           {(rows) => (

@@ -19,7 +19,7 @@ function toRows(executions: Execution[]): (string | number)[][] {
   const header = [
     ...["id", "state", "process", "environment", "version", "accepted_at", "ended_at"],
     ...["duration_ms", "attempts", "node", "dead_letters", "step", "error_code", "error"],
-    "caught_errors",
+    ...["caught_errors", "file"],
     ...keys.map((name) => `track.${name}`),
   ];
   const rows = executions.map((item) => {
@@ -31,7 +31,7 @@ function toRows(executions: Execution[]): (string | number)[][] {
       ...(hasEnded ? [new Date(item.changed_at_ms).toISOString(), durationMs(item, 0)] : ["", ""]),
       ...[item.attempts, item.node, item.dead_letters],
       ...[item.step, item.error_code, item.error].map((text) => text ?? ""),
-      item.caught_errors ?? 0,
+      ...[item.caught_errors ?? 0, item.file ?? ""],
       ...keys.map((name) => track.get(name) ?? ""),
     ];
   });

@@ -34,6 +34,11 @@ export function businessKeys({ track }: Pick<Execution, "track">): string {
     .join(", ");
 }
 
+/** Name an execution by its file, or else by its business keys, which only its first record has. */
+export function labelOf(execution: Pick<Execution, "track" | "file">): string {
+  return execution.file || businessKeys(execution);
+}
+
 /** Count the caught errors, dead letters and warnings in words; empty if there are none. */
 export function problemCounts({
   caught_errors: caught,

@@ -108,6 +108,8 @@ function BulkDialog({
     ...READ_ONCE,
   });
   const count = plan.data?.items ?? 0;
+  const acceptedCount = count - (plan.data?.refused ?? 0);
+  const accepted = `${acceptedCount < count ? `${formatCount(acceptedCount)} of ` : ""}${plural(count, noun)}`;
   async function start(reason: string) {
     const body = { id, action, filter, options, max: count, rate, reason };
     const started = await request("post", "/bulk-actions", { body, site });
@@ -118,9 +120,9 @@ function BulkDialog({
     <ActionDialog
       size="wide"
       title={`${verb} ${noun}s`}
-      label={count ? `${dismiss ? "Dismiss" : verb} ${plural(count, noun)}` : verb}
+      label={acceptedCount ? `${dismiss ? "Dismiss" : verb} ${accepted}` : verb}
       isDestructive={isDestructive || Object.values(options).some(Boolean)}
-      isBlocked={!count || plan.isPlaceholderData}
+      isBlocked={!acceptedCount || plan.isPlaceholderData}
       requiresReason={action === "discard" || dismiss}
       run={start}
       done={({ items }) => `Started a bulk action on ${plural(items, noun)}.`}
@@ -201,12 +203,27 @@ interface PlanProps {
 }
 
 function Plan({ plan, noun, isPlanned, offered }: PlanProps) {
-  const { items, matching = 0, kinds = [], samples = [] } = plan;
+  const { items, matching = 0, refused = 0, kinds = [], samples = [] } = plan;
   const lines = planLines(plan);
   const records = [...new Set(samples.flatMap(({ record }) => record || []))];
   if (!items) return <Notice>No {noun} is selected, so there is nothing to do.</Notice>;
+  const refusal = `${refused === items ? "This" : `${formatCount(refused)} of these`} would be rejected`;
+  const advice = lines.length > 0 && (
+    <Notice
+      tone={refused === items ? "danger" : isPlanned && !refused ? "info" : "warning"}
+      title={refused ? refusal : isPlanned ? "Plan" : "Consequences"}
+    >
+      {lines.map((line, at) => (
+        <p key={at}>
+          <Advice text={line} />{" "}
+          {whereToFind(missingControls(line, offered), "use “Repair” on the execution's page")}
+        </p>
+      ))}
+    </Notice>
+  );
   return (
     <>
+      {refused > 0 && advice}
       <p>
         <strong>Exactly {plural(items, noun)} selected.</strong>{" "}
         {matching > items && `These are the oldest of ${formatCount(matching)} that match. `}
@@ -232,16 +249,7 @@ function Plan({ plan, noun, isPlanned, offered }: PlanProps) {
           empty={null}
         />
       </Card>
-      {lines.length > 0 && (
-        <Notice tone={isPlanned ? "info" : "warning"} title={isPlanned ? "Plan" : "Consequences"}>
-          {lines.map((line, at) => (
-            <p key={at}>
-              <Advice text={line} />{" "}
-              {whereToFind(missingControls(line, offered), "use “Repair” on the execution's page")}
-            </p>
-          ))}
-        </Notice>
-      )}
+      {!refused && advice}
     </>
   );
 }

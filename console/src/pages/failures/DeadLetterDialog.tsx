@@ -12,6 +12,7 @@ import { ErrorText } from "./Advice";
 import { Corrections } from "./corrections/Corrections";
 import { NextStep } from "./NextStep";
 import { Origin } from "./Origin";
+import { ReadAgainButton } from "./ReadAgainButton";
 import { RedriveDialog } from "./RedriveDialog";
 import { cellsOf, correctable, isOfTrigger, isUnread, lineOf } from "./unreadRows";
 
@@ -35,6 +36,7 @@ export function DeadLetterDialog({ deadLetter, onClose }: Props) {
   const [isCorrecting, setCorrecting] = useState(false);
   // Without a correction, an unreadable row cannot be sent.
   const needsCorrection = isUnread(deadLetter) && edit === undefined;
+  const isFile = deadLetter.next_step?.kind === "file";
   if (isCorrecting) return <Corrections ids={[id]} onClose={onClose} />;
   async function discard(reason: string) {
     const path = { dead_letter: id };
@@ -83,9 +85,11 @@ export function DeadLetterDialog({ deadLetter, onClose }: Props) {
           (needsCorrection ? setCorrecting : setRedriving)(true);
         }}
       >
-        <Masked what="document" {...deadLetter}>
-          <Document deadLetter={deadLetter} edit={edit} onEdit={setEdit} />
-        </Masked>
+        {!isFile && (
+          <Masked what="document" {...deadLetter}>
+            <Document deadLetter={deadLetter} edit={edit} onEdit={setEdit} />
+          </Masked>
+        )}
         {deadLetter.state === "open" && (
           <div className="row end">
             <ActionButton
@@ -101,9 +105,17 @@ export function DeadLetterDialog({ deadLetter, onClose }: Props) {
                 The document can never be repaired. Any concurrency key that it holds is released.
               </p>
             </ActionButton>
-            <Button type="submit" variant="primary" need={needs("deadletter.redrive", deadLetter)}>
-              {needsCorrection ? "Correct row" : "Review repair"}
-            </Button>
+            {isFile ? (
+              <ReadAgainButton deadLetter={deadLetter} onDone={onClose} />
+            ) : (
+              <Button
+                type="submit"
+                variant="primary"
+                need={needs("deadletter.redrive", deadLetter)}
+              >
+                {needsCorrection ? "Correct row" : "Review repair"}
+              </Button>
+            )}
           </div>
         )}
       </form>

@@ -17,6 +17,7 @@ import styles from "./failures.module.css";
 import { NextStep } from "./NextStep";
 import { Origin } from "./Origin";
 import { placeOf } from "./planWording";
+import { ReadAgainButton } from "./ReadAgainButton";
 
 interface Props {
   filter: Record<string, string>;
@@ -35,20 +36,23 @@ export function DeadLetterTable({ filter, state, download }: Props) {
   const count = `${query.hasNextPage ? "The latest " : ""}${plural(rows.length, "dead letter")}`;
   const shown = { ...filter, until: String((rows[0]?.at_ms ?? 0) + 1) };
   const open = rows.filter((row) => row.state === "open");
+  const repairable = open.filter((row) => row.next_step?.kind !== "file");
   const actions = open[0] && (
     <>
-      {sharesPayloads && (
+      {sharesPayloads && repairable.length > 0 && (
         <Button
           small
           icon={Pencil}
           need={needs("payload.read", open[0])}
-          onClick={() => correct(open.map(({ id }) => id))}
+          onClick={() => correct(repairable.map(({ id }) => id))}
         >
           Correct rows
         </Button>
       )}
       <BulkButton small action="discard" label="Discard all" filter={shown} />
-      <BulkButton small action="redrive" label="Repair these" filter={shown} />
+      {repairable.length > 0 && (
+        <BulkButton small action="redrive" label="Repair these" filter={shown} />
+      )}
     </>
   );
   // A page can be empty and still have a next one, because each request scans a limited number.
@@ -109,13 +113,16 @@ export function DeadLetterTable({ filter, state, download }: Props) {
                 header: "Actions",
                 kind: "actions",
                 cell: (row) => (
-                  <Button
-                    small
-                    aria-label={`Inspect ${row.record ?? ""}`.trim()}
-                    onClick={() => inspect(row)}
-                  >
-                    Inspect
-                  </Button>
+                  <>
+                    <ReadAgainButton small deadLetter={row} />
+                    <Button
+                      small
+                      aria-label={`Inspect ${row.record ?? ""}`.trim()}
+                      onClick={() => inspect(row)}
+                    >
+                      Inspect
+                    </Button>
+                  </>
                 ),
               },
             ]}

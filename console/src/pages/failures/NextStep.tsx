@@ -25,6 +25,7 @@ const TARGETS = {
   key_table: { icon: Table2, label: "Open table", permission: "table.list" },
   value: { icon: FileWarning, label: "Open step in designer", permission: "draft.create" },
   step: { icon: Pencil, label: "Open step in designer", permission: "draft.create" },
+  file: { icon: Pencil, label: "Open trigger in designer", permission: "draft.create" },
   environment: { icon: ShieldCheck, label: "Open environment", permission: "environment.read" },
 };
 

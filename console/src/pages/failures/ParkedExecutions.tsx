@@ -1,7 +1,7 @@
 import { CircleCheck } from "lucide-react";
 import { ExecutionLink } from "@/pages/executions/cells";
 import { Explanation } from "@/pages/executions/detail/Explanation";
-import { businessKeys, PARKED, useExecutions } from "@/pages/executions/execution";
+import { labelOf, PARKED, useExecutions } from "@/pages/executions/execution";
 import type { Execution } from "@/pages/executions/execution";
 import { ScopeFilters, useScope } from "@/pages/executions/filters";
 import { SiteSharing } from "@/pages/sites/SiteSharing";
@@ -67,7 +67,7 @@ function Parked({ execution }: { execution: Execution }) {
             {execution.process} in {placeName(execution)}
           </h2>
           <StateBadge state={execution.state} />
-          <span>{businessKeys(execution)}</span>
+          <span>{labelOf(execution)}</span>
           <ExecutionLink id={execution.id} />
           <small>
             <Time ms={execution.changed_at_ms} />

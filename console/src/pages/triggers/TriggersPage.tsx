@@ -6,6 +6,8 @@ import { TextField, Time, useUrlState } from "@/ui";
 import { EnvironmentFilter } from "@/ui/EnvironmentFilter";
 import { formatCount, plural } from "@/ui/format";
 import { ProcessLink } from "@/ui/ProcessLink";
+import { RefusedInputLink } from "./RefusedInputLink";
+import { LastDuplicate } from "./SkippedInput";
 import { TriggerAction, TriggerActions } from "./TriggerActions";
 import { describeSchedule, describeState, upcoming } from "./triggers";
 import type { Trigger } from "./triggers";
@@ -150,7 +152,8 @@ function Details({ trigger }: { trigger: Trigger }) {
           <small data-tone={trigger.refusing ? "danger" : undefined}>
             {plural(trigger.refusals, "refusal")}, last <Time ms={trigger.last_refusal_at_ms} />:{" "}
             {trigger.site && <code>{trigger.last_refusal_code} </code>}
-            {trigger.last_refusal}
+            {trigger.last_refusal}{" "}
+            <RefusedInputLink {...trigger} code={trigger.last_refusal_code} />
           </small>
         </div>
       )}
@@ -164,8 +167,7 @@ function Details({ trigger }: { trigger: Trigger }) {
       {!!trigger.duplicates && (
         <div>
           <small>
-            Skipped {plural(trigger.duplicates, "duplicate")}, last{" "}
-            <Time ms={trigger.last_duplicate_at_ms} />: {trigger.last_duplicate}
+            <LastDuplicate trigger={trigger} />
           </small>
         </div>
       )}

@@ -26,6 +26,7 @@ from molecule.cli.client.options import (
 from molecule.cli.commands.work import outcome_advice
 from molecule.client import routes
 from molecule.client.generated_keys import KEYS
+from molecule.model.runtime import execution_labels
 from molecule.model.runtime.execution_states import ACTIVE, ExecutionState
 
 if TYPE_CHECKING:
@@ -274,6 +275,9 @@ def list_(
         query[f"track.{name}"] = value
     call = routes.LIST_EXECUTIONS.request("list executions", query=query | page.query())
     listed = shared.request(call)
+    if shared.output == "table":
+        for execution in listed["items"]:
+            execution["track"] = execution_labels.label(execution)
     output.show(listed, form=shared.output, columns=_COLUMNS)
     if shared.output == "table":
         _print_errors(listed["items"])

@@ -190,6 +190,7 @@ def _new_execution(
         actor=actor_text(command.actor),
         token_owner=command.token_owner,
         track=tuple(sorted(command.track.items())),
+        file=command.file,
         input=_store(state, changes, name, "input", command.input),
         priority=command.priority,
         accepted_at_ms=min(imported.accepted_at_ms, state.time_ms),

@@ -409,6 +409,7 @@ def new_execution(
         key_kept_ms=clamp_duration(command.key_kept_ms),
         has_waiting_caller=command.has_waiting_caller,
         track=_business_keys(command) if command.track else (),
+        file=command.file,
         input=payload,
         priority=overlap_policy.priority_of(version, command),
         # A speculative run has already used its start as `$execution.started`.

@@ -126,12 +126,22 @@ class FileProgress:
         self.rejected += 1
         self.bad.append(BadRecord(DocumentId(str(number)), location, reason, content, number))
 
+    def blame_file(self) -> None:
+        """Make the last dead letter that of the whole file, which an operator can have reread."""
+        facts = file_facts(self.trigger, self.content.source.display_name)
+        self.bad[-1] = replace(self.bad[-1], facts=facts)
+
     def record(self, *, closed: bool) -> GroupRecord:
         """Return the progress record for the next submission, and clear the dead letters."""
         bad, self.bad = tuple(self.bad), []
         return GroupRecord(
             self.group, self.content.source.display_name, self.through, closed, self.rejected, bad
         )
+
+
+def file_facts(trigger: str, file: str) -> dict[str, Any]:
+    """Return the part of `$trigger` that all records of a file share."""
+    return {"name": trigger, "file": file}
 
 
 def _record_facts(trigger: str, file: str, record: records.ReadResult) -> dict[str, Any]:

@@ -38,7 +38,7 @@ from molecule.component.triggering import (
 )
 from molecule.connector_base.file.connector import FileLocked, SizeLimits
 from molecule.connector_base.file.path_style import PathStyle
-from molecule.connector_base.file.watch import unfinished_files
+from molecule.connector_base.file.watch import reread_requests, unfinished_files
 from molecule.connector_base.file.watch.archiving import Archiver, MoveResult
 from molecule.connector_base.file.watch.concurrent_files import (
     FILES_MAX,
@@ -50,6 +50,7 @@ from molecule.connector_base.file.watch.file_records import (
     FileProgress,
     dedicated_thread,
     describe_earlier_failures,
+    file_facts,
     flatten_arrays,
     is_unreadable,
     next_batch,
@@ -72,6 +73,7 @@ from molecule.connector_base.file.watch.moved_files import MARKER_KEY, MovedFile
 from molecule.connector_base.file.watch.repeated_files import RepeatedFiles, arrival
 from molecule.connector_base.file.watch.shared_listing import SharedListing, subscribe
 from molecule.connector_base.file.watch.whole_file import WholeFile
+from molecule.connector_base.support.lenient_utf8 import escape_invalid_bytes
 from molecule.formats import records
 from molecule.formats.compression.zip_archives import MEMBERS, members_pattern
 from molecule.formats.layouts import read_layout
@@ -366,7 +368,7 @@ class FileTrigger(CoreCapabilities, ABC):
         """Continue from the markers that an earlier run of the trigger left."""
 
         async def report_unread(file: StableFile, reason: str) -> None:
-            await self._reject_file(context, file, reason)
+            await self._reject_file(context, file, reason, is_kept=False)
             await context.settle_group(self._group(context, file.digest))
 
         folder = self.folder(context.client)
@@ -383,6 +385,7 @@ class FileTrigger(CoreCapabilities, ABC):
             if await archiver.finish_interrupted(key):
                 await context.settle_group(self._group(context, key))
             await markers.remove(key)
+        await reread_requests.carry_out(context, archiver)
         scanner = FolderScanner(folder, self._stable_ms)
         repeats = RepeatedFiles(moved, self._if_duplicate == "auto" and self.reruns.is_repeatable)
         late_writes = LateWrites(context, scanner, moved, self._concurrent)
@@ -672,9 +675,12 @@ class FileTrigger(CoreCapabilities, ABC):
                 raise
             reading.through = progress.through
             reading.add_dead_letter(reading.through, file.display_name, error.message, None)
+            if not reading.through:
+                reading.blame_file()
             await context.submit((), reading.record(closed=True))
         except records.UnreadableInput as error:
             reading.add_dead_letter(reading.through, file.display_name, str(error), None)
+            reading.blame_file()
             await context.submit((), reading.record(closed=True))
         log_warnings(context, declared.report, file.display_name)
         if self._format == "csv":
@@ -705,17 +711,26 @@ class FileTrigger(CoreCapabilities, ABC):
             return False
         group, name = self._group(watch.context, file.digest), file.display_name
         await watch.context.submit((), GroupRecord(group, name, earlier.through, closed=True))
-        watch.context.report_duplicate(name)
+        original = escape_invalid_bytes(earlier.name)
+        watch.context.report_duplicate(
+            f"the file {name}, which has the same content as the earlier file {original}"
+        )
         if self._if_duplicate in _SETTING_ASIDE and not is_latest:
             watch.set_aside.add(file.digest)
             watch.context.report_warning(f"{name}: {_DUPLICATE}")
         return True
 
-    async def _reject_file(self, context: TriggerContext, file: StableFile, reason: str) -> None:
-        """Record a dead letter for a file of which nothing can be submitted."""
+    async def _reject_file(
+        self, context: TriggerContext, file: StableFile, reason: str, *, is_kept: bool = True
+    ) -> None:
+        """Record a dead letter for a file of which nothing can be submitted.
+
+        If the file `is_kept` in the `failed` folder, an operator can have it read again.
+        """
         group = self._group(context, file.digest)
         if not (await context.group(group)).closed:
-            bad = BadRecord(DocumentId("0"), file.display_name, reason, None)
+            facts = file_facts(self.name, file.display_name) if is_kept else None
+            bad = BadRecord(DocumentId("0"), file.display_name, reason, None, facts=facts)
             await context.submit((), GroupRecord(group, file.display_name, 0, True, 1, (bad,)))
 
     def _declared(self, client: SizeLimits) -> records.ReadOptions:
@@ -776,8 +791,12 @@ class FileTrigger(CoreCapabilities, ABC):
                 reading.add_dead_letter(len(first), name, "the file has no valid row", None)
             if first and (stamp := self._stamp(context, reading, first, 0)):
                 stamp = with_default_order(stamp, source=self.name)
-                submissions.append(reading.submission(await whole.upload(context), "event", stamp))
-        reading.through = 1
+                submission = reading.submission(await whole.upload(context), "event", stamp)
+                submissions.append(replace(submission, file=reading.content.source.display_name))
+        if first and not submissions:
+            reading.blame_file()  # Without any progress, the file moves to the `failed` folder.
+        else:
+            reading.through = 1
         reading.failed_before += await context.submit(submissions, reading.record(closed=True))
 
     def _submission(

@@ -80,10 +80,10 @@ def of_dead_letter(content: bytes, code: str) -> Details:
     return with_origin(last.get(FIELD, {}), last, is_bad_record=code == "bad_record")
 
 
-def has_line(content: bytes) -> bool:
-    """Return whether a trigger's dead letter holds a row of a file, and not a whole input."""
+def trigger_facts(content: bytes) -> Mapping[str, Any]:
+    """Return the `$trigger` of a trigger's dead letter. A row has `line`, a file only `file`."""
     documents = lossless_json.loads_stored(content)
-    return any("line" in (one.get("properties") or {}).get("trigger", ()) for one in documents)
+    return (documents[0].get("properties") or {}).get("trigger", {}) if documents else {}
 
 
 def with_origin(

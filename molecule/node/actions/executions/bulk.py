@@ -110,6 +110,7 @@ class BulkActions:
                 "effects": [*plans.lines, *planned["effects"], *later],
                 "mentioned": mentioned,
                 "skippable": list(plans.skippable),
+                "refused": plans.refused,
             }
         if not selection.items:
             advice = f"; {bulk_actions.RESENDING}" if action == bulk_actions.REPAIR else ""

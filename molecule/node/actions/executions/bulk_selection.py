@@ -17,7 +17,7 @@ from molecule.model.naming import part_ids
 from molecule.model.operations.dead_letters import LIST_DEAD_LETTERS
 from molecule.model.operations.declaration.base import ReadOperation
 from molecule.model.operations.executions import GET_EXECUTION, LIST_EXECUTIONS
-from molecule.model.runtime import bulk_actions
+from molecule.model.runtime import bulk_actions, execution_labels
 from molecule.node.access import visibility
 from molecule.node.actions.repair.bulk_items import WAYS
 from molecule.node.actions.repair.sources import RepairSources
@@ -251,7 +251,8 @@ def _add_match(selection: Selection, view: View, *, is_oldest: bool) -> None:
         selection.verifiable[str(view.get("process"))] += verifiable
     if not is_oldest and len(selection.samples) == _SAMPLES:
         return
-    sample = {name: view.get(name) for name in ("id", *names, "error", "reason", "track")}
+    sample = {name: view.get(name) for name in ("id", *names, "error", "reason")}
+    sample["track"] = execution_labels.label(view) if "track" in view else None
     selection.samples = [*selection.samples, sample][-_SAMPLES:]
 
 

@@ -1,7 +1,7 @@
 """Plan the items of a bulk retry, redrive or repair, and describe what those plans would do."""
 
 from collections.abc import Mapping
-from typing import Any, Final, cast
+from typing import Any, Final, NamedTuple, cast
 
 from molecule.access.policy import Actor
 from molecule.cluster.rules.executions import dead_letter_resolution, repairs
@@ -25,7 +25,16 @@ from molecule.wire.v1 import commands_pb2 as c
 
 WAYS: Final[Mapping[str, tuple[Way, ...]]] = {"retry": RETRY, "redrive": (Way.REDRIVE,), REPAIR: ()}
 """The ways that each bulk action may take."""
+AWAITS_DEAD_LETTERS: Final = "to close when their dead letters are repaired"
 _BRIEF_WAITS: Final = ("retry", "rate")
+
+
+class Description(NamedTuple):
+    """The kind of an item's plan, words for it that follow a count, and whether it is a refusal."""
+
+    kind: object
+    line: str
+    is_refused: bool = False
 
 
 class BulkItems:
@@ -66,8 +75,8 @@ class BulkItems:
         await commands.fill_redrive(command, subject, plan)
         return c.Command(submit_execution=command)
 
-    async def describe(self, name: str) -> tuple[object, str]:
-        """Return the kind of an item's plan, and words for it that follow a count."""
+    async def describe(self, name: str) -> Description:
+        """Describe what `command` would do with an item."""
         try:
             subject, plan = await self._plan(await self._item(name))
         except MoleculeError as error:
@@ -78,13 +87,13 @@ class BulkItems:
                     "that a repair cannot run, because the trigger has refused the file or "
                     "message; correct it or the trigger, and deliver it again"
                 )
-                return line, line
+                return Description(line, line, is_refused=True)
             # The message may quote a document, which the caller need not be able to read.
             command = "deadletter show" if dead_letter_resolution.is_id(name) else "why"
             line = (
                 f"that cannot be repaired in their present state; see `molecule {command} {name}`"
             )
-            return error.code, line
+            return Description(error.code, line, is_refused=True)
         if subject:
             paths = [one.path for one in subject.case.profile.steps.values() if one.can_skip]
             shared = paths if self.skippable is None else self.skippable
@@ -95,16 +104,20 @@ class BulkItems:
             and self._finishing & {*subject.case.others.unmarked.values()}
         ):
             line = "to plan again when the run that has sent some of their rows has finished them"
-            return line, line
+            return Description(line, line)
         if plan.way in (Way.RESUME, Way.REDRIVE, Way.RERUN):
             self._finishing.add(plan.execution)
+        noun = "dead letter" if dead_letter_resolution.is_id(name) else "execution"
         if plan.way is Way.ASK:
             kind = tuple((one.risk, one.steps) for one in plan.objections)
-            noun = "dead letter" if dead_letter_resolution.is_id(name) else "execution"
-            return kind, f"for a person to decide. For {noun} {name}, {planner.explain(plan)}"
+            line = f"for a person to decide. For {noun} {name}, {planner.explain(plan)}"
+            return Description(kind, line, is_refused=True)
+        if plan.way is Way.WAIT and not self._is_progressing(subject):
+            line = f"that cannot be repaired yet. For {noun} {name}, {planner.explain(plan)}"
+            return Description(Way.WAIT, line, is_refused=True)
         line = planner.summary(plan)
         if subject and plan.way is Way.NOTHING and not plan.execution and subject.case.has_letters:
-            line = "to close when their dead letters are repaired"
+            line = AWAITS_DEAD_LETTERS
         elif plan.way is Way.NOTHING and plan.has_all_rows:
             line = "to close, because a later run has read the source again"
         elif subject and shared_source.is_assumed(subject.case, plan.execution):
@@ -122,7 +135,7 @@ class BulkItems:
             if run in self._rerun:
                 line = "to close, because their input runs again"
             self._rerun.add(run)
-        return line, line
+        return Description(line, line)
 
     async def _item(self, name: str) -> View | DeadLetterRow:
         if dead_letter_resolution.is_id(name):

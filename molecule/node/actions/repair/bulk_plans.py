@@ -7,7 +7,7 @@ from collections.abc import Hashable, Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
 from molecule.model.runtime.bulk_actions import REPAIR
-from molecule.node.actions.repair.bulk_items import BulkItems
+from molecule.node.actions.repair.bulk_items import AWAITS_DEAD_LETTERS, BulkItems
 from molecule.node.actions.repair.planning import Repairs
 
 _PLANNED_MAX: Final = 1_000
@@ -23,6 +23,8 @@ class Summary(NamedTuple):
     lines: Sequence[str] = ()
     mentioned: Sequence[str] = ()
     skippable: Sequence[str] = ()
+    refused: int = 0
+    """The number of items that were planned in full, and would be rejected."""
 
 
 async def describe(
@@ -38,13 +40,17 @@ async def describe(
     items = BulkItems(repairs.start(), action, options)
     counts: Counter[object] = Counter()
     lines: dict[object, tuple[str, str]] = {}
+    refused = 0
     with contextlib.suppress(TimeoutError):
         async with asyncio.timeout(_PLANNING_S if len(names) <= _PLANNED_MAX else _SAMPLING_S):
             for name in names[:_PLANNED_MAX]:
-                kind, line = await items.describe(name)
+                kind, line, is_refused = await items.describe(name)
+                refused += is_refused
                 counts[kind] += 1
                 lines.setdefault(kind, (line, name))
                 await asyncio.sleep(0)
+    if refused and refused + counts[AWAITS_DEAD_LETTERS] == len(names):
+        refused = len(names)  # The others would stay open with their rejected dead letters.
     shown = [(count, *lines[kind]) for kind, count in counts.most_common(_LINES_MAX)]
     preview = BulkItems(repairs.start_preview(), action, options)
     shown += await _by_cause(preview, names[counts.total() :], causes)
@@ -54,6 +60,7 @@ async def describe(
         [f"{count} {line}" for count, line, _ in shown],
         [name for _, line, name in shown if name and name in line],
         items.skippable or [],
+        refused,
     )
 
 
@@ -67,7 +74,7 @@ async def _by_cause(
     with contextlib.suppress(TimeoutError):
         async with asyncio.timeout(_PLANNING_S):
             for group in sorted(groups.values(), key=len, reverse=True)[:_LINES_MAX]:
-                _, line = await preview.describe(group[0])
+                line = (await preview.describe(group[0])).line
                 note = f"judged by {group[0]}; each is planned in full when its turn comes"
                 result.append((len(group), f"probably {line} ({note})", group[0]))
     return result

@@ -69,6 +69,7 @@ class RepairCommands:
         await self._take_over(repair, subject, plan)
         for submission in request.submissions:
             submission.input, submission.origin = content, view["origin"]
+            submission.file = view.get("file", "")
             submission.repair.CopyFrom(repair)
             submission.came_at_ms = LONG_AGO_MS if view.get("assume") else 0
             if view["begins_at"]:

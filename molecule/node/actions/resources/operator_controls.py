@@ -11,7 +11,7 @@ from molecule.access.policy import Actor
 from molecule.cluster.state.cluster_state import ClusterState, Group
 from molecule.cluster.state.command_outcome import Applied
 from molecule.config import Limits
-from molecule.model.errors import MoleculeError, NotFound, OutcomeUnknown
+from molecule.model.errors import Conflict, MoleculeError, NotFound, OutcomeUnknown
 from molecule.model.naming.ids import GroupId, ProcessName
 from molecule.model.operations import tables_queues_triggers
 from molecule.model.operations.administration.cluster import (
@@ -100,7 +100,7 @@ class OperatorControls:
     async def _handle_fire(self, call: ActionCall[ReasonArguments]) -> View:
         """Fire a schedule once now, without changing its regular times."""
         environment, _, process = call.name.partition("/")
-        kind = await self._trigger_type(environment, process)
+        kind = (await self._describe(environment, process))["trigger"]
         trigger_offsets.check_can_fire(process, kind)
         body = self._trigger_command(call.actor, call.name, kind, call.arguments)
         body.fire = True
@@ -115,20 +115,32 @@ class OperatorControls:
     ) -> View:
         """Move a trigger back to an earlier position. Raises `Conflict` if it cannot rewind."""
         environment, _, process = call.name.partition("/")
-        kind = await self._trigger_type(environment, process)
+        description = await self._describe(environment, process)
+        kind, to = description["trigger"], str(call.arguments.get("to", ""))
         body = self._trigger_command(call.actor, call.name, kind, call.arguments)
+        if watches_files := description["watches_files"]:
+            body.group = trigger_offsets.rereads_group(environment, process)
         group = self._state().groups.get(GroupId(body.group), _empty_group(environment, process))
-        body.name, body.through = trigger_offsets.rewind(
-            process,
-            kind,
-            name=group.name,
-            through=group.through,
-            to=str(call.arguments.get("to", "")),
-            now_ms=self._now_ms(),
-        )
+        if watches_files:
+            self._check_is_moved(environment, process, to)
+            body.name, body.through = trigger_offsets.with_reread(group.name, to), self._now_ms()
+        else:
+            body.name, body.through = trigger_offsets.rewind(
+                process, kind, name=group.name, through=group.through, to=to, now_ms=self._now_ms()
+            )
         command = c.Command(version=1, order_trigger=body)
         await self._propose(command, call.within_s, repeat_unknown=False, process=process)
         return await call.read_back(tables_queues_triggers.GET_TRIGGER, call.name)
+
+    def _check_is_moved(self, environment: str, process: str, file: str) -> None:
+        """Raise `Conflict` if the file with this name or digest is still in progress."""
+        for group in self._state().groups.values():
+            is_own = (group.environment, group.process) == (environment, process)
+            if is_own and file in (group.name, group.id.rpartition("/")[2]):
+                raise Conflict(
+                    f"the trigger of {process} has not finished with this file; try again when "
+                    "the file is in the `failed` folder"
+                )
 
     @handles_action(tables_queues_triggers.PAUSE_QUEUE)
     @handles_action(tables_queues_triggers.RESUME_QUEUE)
@@ -220,14 +232,14 @@ class OperatorControls:
             reason=change_reason.read(fields, self._limits),
         )
 
-    async def _trigger_type(self, environment: str, process: str) -> str:
-        """Return the type of a deployed trigger, which a worker reads from the package."""
+    async def _describe(self, environment: str, process: str) -> View:
+        """Return the description of the active version, which a worker reads from the package."""
         state, name = self._state(), ProcessName(process)
         deployment = state.deployments.get((environment, name))
         if deployment is None or deployment.is_deleted:
             raise NotFound(f"no process {process} is deployed in {environment}")
         package = await self._sources.package(state.versions[name, deployment.version])
-        return str((await self._sources.describe(package)).get("trigger", ""))
+        return await self._sources.describe(package)
 
     async def _propose(
         self, command: c.Command, within_s: float, *, repeat_unknown: bool = True, **about: str

@@ -38,7 +38,7 @@ _PAGE_SIZE_MAX: Final = 200
 _PAGE_BYTES_MAX: Final = 2 * 1024 * 1024
 _OLDEST_FIRST: Final = Order("accepted", descending=False)
 _FACTS: Final = (
-    *("id", "origin", "state", "version", "accepted_at_ms", "begins_at", "track"),
+    *("id", "origin", "state", "version", "accepted_at_ms", "begins_at", "track", "file"),
     *("steps", "dead_letters", "caught_errors", "documents_failed"),
 )
 

@@ -254,7 +254,7 @@ def matches(execution: Execution, search: Search) -> bool:
             or search.text.matches(
                 f"{execution.environment}/{execution.process}",
                 names=(execution.id,),
-                payloads=(value for _, value in execution.track),
+                payloads=(execution.file, *(value for _, value in execution.track)),
             )
         )
     )

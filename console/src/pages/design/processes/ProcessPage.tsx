@@ -14,6 +14,8 @@ import { processHref } from "@/pages/executions/links";
 import { RunProcessButton } from "@/pages/executions/RunProcessButton";
 import { HubOrders } from "@/pages/sites/Orders";
 import { OtherVersions, SiteStates } from "@/pages/sites/places";
+import { RefusedInputLink } from "@/pages/triggers/RefusedInputLink";
+import { SkippedInput } from "@/pages/triggers/SkippedInput";
 import { DeployedWebhook } from "@/pages/triggers/webhook/DeployedWebhook";
 import { Badge, Card, EmptyList, EmptyState, Facts, LinkButton, Loaded, Notice, Page } from "@/ui";
 import { Tabs, Time, useUrlState } from "@/ui";
@@ -135,9 +137,11 @@ function Deployed({ deployment, others }: { deployment: Deployment; others: Depl
           title={`The trigger refused its latest input${deployment.site ? ` at ${deployment.site}` : ""}`}
         >
           {deployment.site && <code>{deployment.trigger_last_refusal_code} </code>}
-          {deployment.trigger_last_refusal}
+          {deployment.trigger_last_refusal}{" "}
+          <RefusedInputLink {...deployment} code={deployment.trigger_last_refusal_code} />
         </Notice>
       )}
+      {hasTrigger && <SkippedInput {...{ environment, process }} />}
       {replicates && can({ permission: "trigger.read", environment, process }) && (
         <ReplicatedTables {...{ environment, process, sites }} />
       )}

@@ -126,7 +126,9 @@ function Summary({ execution }: { execution: Execution }) {
         Accepted: <Time ms={execution.accepted_at_ms} exact />,
         Duration: <Duration execution={execution} />,
         "Started by": !parent && actor,
-        "Business keys": shares("business_keys") && businessKeys(execution),
+        File: execution.file && <Guarded text={execution.file} />,
+        [execution.file ? "First record" : "Business keys"]:
+          shares("business_keys") && businessKeys(execution),
         // A key that the runtime derives is a digest or `*`, which tells the user nothing.
         "Concurrency key": concurrencyKey &&
           !isWithheld(concurrencyKey) &&

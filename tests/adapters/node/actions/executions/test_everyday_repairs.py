@@ -107,6 +107,32 @@ async def test_a_redrive_gets_the_values_of_a_corrected_mapping(billing):
     assert prices_paid(billing)[0] == (1, 20)
 
 
+@pytest.mark.parametrize("is_corrected", [False, True])
+@pytest.mark.parametrize("on_error", ["dead_letter", "fail_document"])
+async def test_no_repair_is_offered_for_a_row_of_a_file_that_must_not_exist(
+    billing, on_error, is_corrected
+):
+    def steps(price):
+        row = f"{{id: row, type: map, merge: true, to: {{price: {price}}}, on_error: {on_error}}}"
+        write = """{id: write, type: file.write, connection: files, path: out.csv, format: csv,
+          if_exists: fail, accept_warnings: [missing_once_per]}"""
+        return row, "{id: all, type: combine}", write
+
+    await billing.deploy(*steps("$number(price)"))
+    await billing.run({"id": 1, "price": "7"}, {"id": 2, "price": "eight"})
+    if is_corrected:
+        await billing.deploy(*steps("price"))
+    file, plan = billing.folder / "out.csv", await billing.plan()
+    assert plan["refused"] == plan["items"] > 0, plan["effects"]
+    assert "with --repeat" in " ".join(plan["effects"])
+    assert await billing.repair()
+    assert file.read_text().split() == ["id,price", "1,7"]
+    if is_corrected:
+        file.unlink()
+        assert await billing.repair(repeat=True) == []
+        assert file.read_text().split() == ["id,price", "1,7", "2,eight"]
+
+
 async def test_a_corrected_version_takes_over_a_request_that_is_still_resent(billing):
     verify = """verify: {steps: [{id: ask, type: http.request, connection: api, path: '/${id}'}],
       done_if: $count(body) > 0, not_done_if: $count(body) = 0}"""

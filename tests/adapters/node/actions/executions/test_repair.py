@@ -57,6 +57,19 @@ async def test_a_plan_names_the_record_of_its_example_and_the_steps_to_leave_out
         assert plan["skippable"] == ["pay", "remove", "mirror"]
 
 
+@pytest.mark.parametrize(("options", "refused"), [({}, 1), ({"repeat": True}, 0)])
+async def test_a_plan_counts_the_items_that_its_action_then_rejects(options, refused):
+    async with player_of(Plan("events", ("pay", "mirror"))) as player:
+        await player.change([(1, 5)])
+        selected = {"process": "job", "state": "COMPLETED"}
+        fields = {"action": "retry", "filter": selected, "options": options}
+        plan = await player.node.act("begin_bulk", "", plan=True, **fields)
+        await player.node.begin_bulk("retry", selected, **options)
+        await player.node.tick_bulks()
+        (started,) = (await player.node.read("bulks", ""))["items"]
+        assert plan["refused"] == started["refused"] == refused
+
+
 @pytest.mark.parametrize("on_error", ["fail", "fail_document"])
 async def test_concurrent_repairs_pay_once(on_error):
     async with player_of(Plan("events", ("pay",), on_error)) as player:

@@ -16,6 +16,7 @@ from molecule.model.errors import (
     OutcomeUnknown,
     Unavailable,
 )
+from molecule.model.runtime import trigger_offsets
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.node.replication.proposer import GroupResult
 from molecule.telemetry.metrics.node_metrics import NodeMetrics
@@ -42,7 +43,8 @@ async def with_trigger(gateway: GatewayFixture, kind: str = "schedule") -> None:
         environment=ENVIRONMENT, process="late", version="v1", trigger_on=True
     )
     await gateway.node.commit_command(activate_version=activated)
-    result = w.WorkerReply(description=orjson.dumps({"trigger": kind}))
+    description = {"trigger": kind, "watches_files": kind == "file.watch"}
+    result = w.WorkerReply(description=orjson.dumps(description))
     gateway.node.replies += [result] * 3
 
 
@@ -96,6 +98,14 @@ async def test_a_schedule_fires_and_goes_back_and_others_say_why_not(
     assert (name, order.round, order.fire > 0) == ("test/late/schedule", 1, True)
     with pytest.raises(InvalidInput, match="must be a timestamp in the past"):
         await gateway.act("rewind_trigger", LATE, to="tomorrow")
+
+
+async def test_requests_to_read_files_again_add_up(gateway: GatewayFixture) -> None:
+    await with_trigger(gateway, "file.watch")
+    for file in ("a.csv", "b.csv", "a.csv"):
+        await gateway.act("rewind_trigger", LATE, to=file)
+    requests = gateway.node.state.groups[trigger_offsets.rereads_group(ENVIRONMENT, "late")]
+    assert trigger_offsets.files_to_reread(requests.name) == ["a.csv", "b.csv"]
 
 
 async def test_unsupported_rewinds_and_fires_are_refused(gateway: GatewayFixture) -> None:
