@@ -79,13 +79,17 @@ class RecordRules:
     """The time between reads of the whole list of a side that can list its changes."""
     identity: str = ""
     """A digest of both connections' names and sides' identities."""
+    stable_identity: str = ""
+    """The same digest of the sides' stable identities."""
+    former_identities: frozenset[str] = frozenset()
+    """The digests with which earlier releases have stored links between the same sides."""
     mapping: str = ""
     """A digest of the declaration. If it changes, every record is checked again."""
     children: tuple[ChildRule, ...] = ()
     keep_history_ms: int = KEEP_MS
     asks_about_restores: bool = True
     collection: str = ""
-    """The same digest as `identity`, but without the sides' filters."""
+    """The same digest as `stable_identity`, but without the sides' filters."""
     connections: tuple[str, ...] = ()
     """The names of the source's and the target's connection."""
     creates: tuple[bool, bool] = (True, True)

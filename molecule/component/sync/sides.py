@@ -181,6 +181,10 @@ class SyncSide(ABC):
     """The settings of `StoredChildren`. If it is empty, children can only be nested."""
     identity: str = ""
     """The collection and key in which IDs are valid. If it changes, records are matched again."""
+    stable_identity: str = ""
+    """If set, records are matched again only if this changes too. It omits selected fields."""
+    former_identities: tuple[str, ...] = ()
+    """The values of `identity` with which earlier releases have stored links to these records."""
     collection: str = ""
     """The `identity` without a filter, if it has one. A new filter keeps deleted copies deleted."""
     change_field: str = ""

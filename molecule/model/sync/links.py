@@ -265,7 +265,7 @@ class Status:
     addresses: list[str] = field(default_factory=list)
     """A digest of each side's address at the last completed poll."""
     collection: str = ""
-    """The `RecordRules.collection` at that poll."""
+    """The `RecordRules.collection`, and after a space the stable identity if it is another one."""
     copies_checked_ms: int = 0
     """The time up to which polls have searched the history for copies that replace deleted ones."""
 

@@ -20,7 +20,7 @@ from molecule.steps.sync import binding, unfinished_writes
 from molecule.steps.sync.answering import Answered
 from molecule.steps.sync.comparison.check import compare
 from molecule.steps.sync.comparison.lists import INCOMPLETE_LIST
-from molecule.steps.sync.contradictions import weak_signs
+from molecule.steps.sync.contradictions import run_start, weak_signs
 from molecule.steps.sync.history.undo import undo
 from molecule.steps.sync.reconciler import WriteEvent
 from molecule.steps.sync.run import SyncRun
@@ -123,7 +123,10 @@ class ActionRunner:
         given = {k: command[k] for k in ("execution", "since_ms", "until_ms", "id") if k in command}
         side = SIDE_NAMES.index(command["side"]) if "side" in command else None
         is_plan, record = command["action"] == Action.PLAN_UNDO, command.get("record")
-        if not is_plan:
+        if is_plan:
+            for pairing in self._pairings:
+                await run_start.load_status(pairing)
+        else:
             await SyncRun.open(self._pairings)
         selection = Selection(**given, side=side)
         reports = await undo(

@@ -44,13 +44,13 @@ class SyncRun:
 
         for pairing in pairings:
             pairing.suspicions = suspicions
+            status = await run_start.load_status(pairing)
             rules, store = pairing.rules, pairing.store
-            status = await store.status(rules.name)
             if status.identity != rules.identity:
                 status = await run_start.start_again(pairing, status)
-            names = list(rules.connections), list(rules.match)
-            if (status.connections, status.match) != names:
-                status.connections, status.match = names
+            names = list(rules.connections), list(rules.match), run_start.collection_of(rules)
+            if (status.connections, status.match, status.collection) != names:
+                status.connections, status.match, status.collection = names
                 await store.save_status(rules.name, status)
             pollers.append(Poller(pairing, status, report_write))
         await run_start.gather_evidence(pairings)

@@ -23,7 +23,7 @@ from molecule.connectors.http.sync.endpoint import Endpoint, Response, is_outage
 from molecule.connectors.http.sync.listing import ListEndpoint, Listing
 from molecule.connectors.http.sync.locked_records import write_endpoint
 from molecule.connectors.http.sync.records import is_id, record_of, value_at
-from molecule.connectors.http.sync.settings import SETTINGS, address_of, identity_of
+from molecule.connectors.http.sync.settings import SETTINGS, address_of, with_params
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.sync.links import RecordId, WriteKind
@@ -65,7 +65,7 @@ class LineSide(SyncSide):
             for kind in filter(kinds.__contains__, LINE_ORDER)
             if kind is WriteKind.CREATE or config.has("item") or config.has(kind.value)
         }
-        self.identity = identity_of(config, self._list.config)
+        self.identity = with_params(config, address_of(self._list.config))
         self._parent_field = self._checked_parent_field(config)
         self._parent: RecordId = ""
         self.create_in = config.optional_text("create_in")

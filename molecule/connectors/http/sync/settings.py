@@ -222,9 +222,9 @@ def words_read(shape: Any) -> set[str]:
     return set().union(*map(words_read, parts)) if isinstance(parts, list | tuple) else set()
 
 
-def identity_of(side: Config, request: Config) -> str:
+def with_params(side: Config, address: str) -> str:
     """Return a request's address with the `params` that it reads, which select the records."""
-    address, params = address_of(request), side.template("params").shape
+    params = side.template("params").shape
     if not isinstance(params, dict):
         raise InvalidConfig("params: must be a map of names to values")
     read = {

@@ -25,12 +25,13 @@ from molecule.connectors.http.sync.children import Children
 from molecule.connectors.http.sync.cursors import ChangeCursor
 from molecule.connectors.http.sync.description import Description, Fields, with_selected
 from molecule.connectors.http.sync.endpoint import Endpoint, Response, is_outage
+from molecule.connectors.http.sync.identities import identities
 from molecule.connectors.http.sync.late_writes import RecentWrite
 from molecule.connectors.http.sync.lines import CHILD_SETTINGS
 from molecule.connectors.http.sync.listing import ListEndpoint, Listing
 from molecule.connectors.http.sync.locked_records import lock_traits, write_endpoint
 from molecule.connectors.http.sync.records import as_list, is_id, record_of, with_values
-from molecule.connectors.http.sync.settings import SETTINGS, filters_of, identity_of
+from molecule.connectors.http.sync.settings import SETTINGS, address_of, filters_of
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.model.sync.links import RecordId, Values, WriteKind
@@ -63,13 +64,16 @@ class RestSide(SyncSide):
             WriteKind.UPDATE if one is WriteKind.MARK else one for one in fields.kinds
         }
         self._writes = {one: write_endpoint(config, one.value, self._get) for one in sorted(kinds)}
-        self.identity = f"{identity_of(config, self._get.config)} {config.text('id')}"
+        self.identity, self.stable_identity, self.former_identities = identities(
+            config, self._get.config
+        )
         self.field_traits = lock_traits(config) | {config.text("id"): FieldTraits(is_key=True)}
         create = self._writes.get(WriteKind.CREATE)
         self.create_batch_size = (create.batch if create else None) or 1
         self.can_find = config.has("find") and _can_search(self._lists["find"], fields.matched)
         find = self._lists.get("find")
         self.finds_partly = find is not None and bool(find.config.anything("partial"))
+        self.finds_like_get = find is not None and _finds_like_get(config, find, self._get)
         self._filters = filters_of(self._lists["list"].config)
         # A search with other filters than the list may find further records, such as closed ones.
         is_alike = self.can_find and filters_of(self._lists["find"].config) == self._filters
@@ -299,6 +303,13 @@ class RestSide(SyncSide):
                 record_id = write.current.id if write.current else result.id
                 recent[str(record_id)] = RecentWrite(write, shown_by_s)
         self._recent_writes = recent
+
+
+def _finds_like_get(side: Config, find: Endpoint, get: Endpoint) -> bool:
+    """Return whether a search asks the resource of `get` for the same fields, and has no ETag."""
+    paths = {address_of(one.config).partition("&")[0] for one in (find, get)}
+    is_same = len(paths) == 1 and find.method == get.method == "POST"
+    return is_same and side.has("fields_in") and not get.config.has("missing_if")
 
 
 def _can_search(find: Endpoint, matched: Collection[str]) -> bool:

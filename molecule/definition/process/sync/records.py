@@ -4,7 +4,7 @@ import re
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, replace
 from graphlib import CycleError, TopologicalSorter
-from itertools import chain
+from itertools import chain, product
 from typing import Final
 
 from molecule.component.capabilities import sync_side_of
@@ -75,10 +75,15 @@ class SyncParser:
                 if cls is not None:
                     self._create_side(record, side, cls, item, f"{here}.{name}")
             sides = [one.application for one in record.sides if one.application]
+            stable = [one.stable_identity or one.identity for one in sides]
+            known = product(*((one.identity, *one.former_identities) for one in sides))
+            unfiltered = (one.collection or own for one, own in zip(sides, stable, strict=True))
             rules = replace(
                 record.rules,
                 identity=digest(connections, *(one.identity for one in sides)),
-                collection=digest(connections, *(one.collection or one.identity for one in sides)),
+                stable_identity=digest(connections, *stable),
+                former_identities=frozenset(digest(connections, *one) for one in known),
+                collection=digest(connections, *unfiltered),
                 connections=connections,
             )
             records[name] = replace(record, rules=rules)
