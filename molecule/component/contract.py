@@ -393,6 +393,21 @@ class Timeouts(Protocol):
         ...
 
 
+class Permits(Protocol):
+    """Counts each request of a call towards the rate limits of its connection and its guard."""
+
+    async def send[T](self, request: Callable[[], Awaitable[T]]) -> T:
+        """Wait for a permit and perform one request. Raises `StepError` if none comes in time."""
+        ...
+
+    def while_holding(self, keep: Callable[[], Awaitable[None]]) -> Permits:
+        """Return the permits for a call that holds a lock, and so cannot simply start again.
+
+        `keep` is awaited during each wait, and alone decides whether the timeouts start again.
+        """
+        ...
+
+
 @dataclass(frozen=True, slots=True)
 class CallContext:
     """The context of one call to `Operation.perform`.
@@ -470,6 +485,8 @@ class CallContext:
     """Returns the `name` that a trigger last committed to a `shared_group` of this environment, or
     an empty string. None in offline runs.
     """
+    permits: Permits | None = field(default=None, kw_only=True)
+    """Set if a `rate` applies. The HTTP client sends each of the call's requests through it."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -12,7 +12,7 @@ import ssl
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from contextvars import ContextVar
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Any, ClassVar, Final
 from urllib.parse import urlsplit
@@ -195,6 +195,8 @@ class Http:
     """The client of a connection that has the fields of `SPEC`."""
 
     sync_side: ClassVar[Any] = None
+    takes_permits: ClassVar[bool] = True
+    """Each request goes through `CallContext.permits`, so a call may send several."""
 
     def __init__(self, settings: Config, credential: Callable[[str], str]) -> None:
         url_checks.check(settings)
@@ -528,6 +530,12 @@ class Http:
         import aiohttp
         import yarl
 
+        if call.permits is not None and "foreign_url" not in body:
+            options: Any = {"may_renew": may_renew, "login_jar": login_jar, "refusal": refusal}
+            own = replace(call, permits=None)
+            return await call.permits.send(
+                lambda: self._exchange(body, own, receive, token, **options)
+            )
         if self._session is None:
             raise StepError("the connection is not open", error_class=ErrorClass.TRANSIENT_DEFINITE)
         state = _RequestState(

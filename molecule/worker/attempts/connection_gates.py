@@ -12,6 +12,7 @@ import threading
 from collections.abc import Awaitable, Callable, Container
 from contextlib import suppress
 from dataclasses import dataclass
+from functools import partial
 from typing import Final
 
 from molecule.config import Limits
@@ -55,11 +56,14 @@ class Permit:
     until_boottime_us: int = 0
     slots: tuple[ExtensibleSlot, ...] = ()
     """The request's concurrency slots, if the cluster can extend them."""
+    renewals: tuple[Callable[[], Awaitable[Permit | WaitReason]], ...] = ()
+    """For each rate limit, asks for a further permit, and returns it or the reason to wait."""
 
     def intersect(self, other: Permit) -> Permit:
         """Return a permit that is valid only while both permits are."""
         bounds = [bound for bound in (self.until_boottime_us, other.until_boottime_us) if bound]
-        return Permit(min(bounds, default=0), self.slots + other.slots)
+        slots, renewals = self.slots + other.slots, self.renewals + other.renewals
+        return Permit(min(bounds, default=0), slots, renewals)
 
     def check(self) -> None:
         """Raise `PermitExpired` if the permit has expired; call immediately before sending."""
@@ -92,16 +96,23 @@ class SendGuard:
         self._permit = permit
         self._intent_until_us = intent_until_us
         self.sent = False
+        self.is_permit_used = False
 
     def __call__(self) -> None:
         """Run the checks; raises the error of `check`, `PermitExpired` or `IntentExpired`."""
         self._check()
-        if not self.sent:
+        if not self.is_permit_used:
             self._permit.check()
+        if not self.sent:
             with _SENDING:
                 if 0 < self._intent_until_us < kernel_lease.boottime_us():
                     raise IntentExpired
                 self.sent = True
+        self.is_permit_used = True
+
+    def renew(self, permit: Permit) -> None:
+        """Require a new permit for the next request."""
+        self._permit, self.is_permit_used = permit, False
 
     def revoke(self) -> bool:
         """Let the intent expire now; return True if the request was not and will not be sent."""
@@ -200,8 +211,9 @@ class GateClient:
             if answer.held:
                 reason = WaitReason(answer.held)
                 break
+            renewals = (partial(self._renew, item, gate),) if answer.until_boottime_us else ()
             try:
-                event = await send(Permit(answer.until_boottime_us))
+                event = await send(Permit(answer.until_boottime_us, (), renewals))
             except PermitExpired:
                 continue
             if isinstance(event, NotSent) or (
@@ -212,6 +224,14 @@ class GateClient:
                 return event
             return await self._record_outcome(item, gate, answer, event)
         return RequestHeld(item.call, now_ms(), reason, gate.connection)
+
+    async def _renew(self, item: PerformRequest, gate: GatePolicy) -> Permit | WaitReason:
+        try:
+            async with asyncio.timeout(self._limits.gate_wait_ms_max / 1_000):
+                answer = await self._ask(item, gate.connection)
+        except TimeoutError:
+            return WaitReason.RATE
+        return WaitReason(answer.held) if answer.held else Permit(answer.until_boottime_us)
 
     async def _ask(
         self, item: PerformRequest, connection: str, *, only_status: bool = False

@@ -7,6 +7,7 @@ from molecule.engine.protocol.instructions import PerformRequest
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.attempts.concurrency_slots import under_way_ms
+from molecule.worker.attempts.connection_gates import Permit
 from molecule.worker.attempts.slot_extension import ExtensibleSlot
 from molecule.worker.node_client import kernel_lease
 from molecule.worker.node_client.assignment_client import AssignmentClient
@@ -28,10 +29,13 @@ class IntentExtender:
         if not (self._order.is_volatile or self._order.protected):
             self._tasks = tasks
 
-    def slot(self, item: PerformRequest, guard: object, until_us: int) -> ExtensibleSlot | None:
+    def slot(
+        self, item: PerformRequest, guard: object, until_us: int, permit: Permit
+    ) -> ExtensibleSlot | None:
         """Return the intent of a request that `guard` identifies to the lease, if it can grow."""
         step = item.step
-        if self._tasks is None or not (step.capabilities.transfers and step.has_default_timeout):
+        may_take_long = step.capabilities.transfers or permit.renewals
+        if self._tasks is None or not (may_take_long and step.has_default_timeout):
             return None
         return ExtensibleSlot(until_us, partial(self._extend, item, guard), self._tasks)
 

@@ -55,6 +55,7 @@ from molecule.worker.attempts.connection_gates import (
     Send,
     SendGuard,
 )
+from molecule.worker.attempts.further_permits import FurtherPermits
 from molecule.worker.attempts.intent_extension import IntentExtender
 from molecule.worker.attempts.internal_clients import InternalClients
 from molecule.worker.attempts.pool_queues import PoolWaiter
@@ -333,7 +334,7 @@ class RequestSender:
         began = time.perf_counter_ns()
         until_us = self._intent_until_us(item)
         guard = SendGuard(self._check, permit, intent_until_us=until_us)
-        intent = self._intents.slot(item, guard, until_us) if until_us else None
+        intent = self._intents.slot(item, guard, until_us, permit) if until_us else None
         result: Reply | Failure
         reading = self._start_reading(item, opened, permit) if reads_batches(item) else None
         backoff = opened.login_backoff(item.step.connections)
@@ -374,6 +375,13 @@ class RequestSender:
             meter = CallMeter(
                 self._assignment.sent, receiver, item.request, write.rows if write else None
             )
+            timeouts = (
+                reading.timeouts if reading else _transfer_timeouts(item, opened, permit, intent)
+            )
+            permits = None
+            if permit.renewals and getattr(client, "takes_permits", False):
+                timeouts = timeouts or _rolling_timeouts(item, opened, permit, intent, waits=True)
+                permits = FurtherPermits(guard, permit, timeouts, deadline)
             call = CallContext(
                 item.effect_key,
                 timeout_s,
@@ -397,9 +405,8 @@ class RequestSender:
                 is_known_not_done=item.is_known_not_done,
                 takes_long_lists=item.earlier is not None,
                 list_builder=reading.builder if reading else None,
-                rolling_timeouts=reading.timeouts
-                if reading
-                else _transfer_timeouts(item, opened, permit, intent),
+                rolling_timeouts=timeouts,
+                permits=permits,
                 upcoming=item.upcoming,
                 upcoming_keys=item.upcoming_keys,
                 joint=self._long_lists.joint_requests(item),
@@ -496,11 +503,14 @@ def _rolling_timeouts(
     opened: OpenedProcess,
     permit: Permit,
     intent: ExtensibleSlot | None = None,
+    *,
+    waits: bool = False,
 ) -> RollingTimeouts | None:
     """Return timeouts that start again whenever the call makes progress, if the call may have them.
 
     An intent or a concurrency slot promises the cluster when the call ends. Only a transfer extends
-    them, because a database may continue a statement after it has lost its client.
+    them, because a database may continue a statement after it has lost its client. So does an HTTP
+    call that `waits` for further permits.
     """
     step = item.step
     if not step.has_default_timeout or (step.effect is Effect.ONCE and intent is None):
@@ -508,7 +518,7 @@ def _rolling_timeouts(
     intents = (intent,) if intent else ()
     if not (step.guard.at_once or opened.gate(step.connection).at_once):
         return SlotTimeouts(intents) if intents else RollingTimeouts()
-    is_extensible = permit.slots and step.capabilities.transfers
+    is_extensible = permit.slots and (waits or step.capabilities.transfers)
     return SlotTimeouts(permit.slots + intents) if is_extensible else None
 
 

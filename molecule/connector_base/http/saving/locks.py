@@ -86,6 +86,10 @@ class RecordLock:
         delay_ms = min(max(waited_ms, _DELAY_MS_MIN), _DELAY_MS_MAX, self.row.hold_ms - waited_ms)
         return ContinueLater(delay_ms, (self._value, waited_ms + delay_ms))
 
+    async def renew(self) -> bool:
+        """Restart the time for which others wait. Return False if one has taken the lock over."""
+        return await self._replace(self.row)
+
     async def leave(self, row: LockRow) -> None:
         """Store the row with which the holder ends. An empty one removes the lock."""
         await self._replace(row)

@@ -25,13 +25,18 @@ class RecordType:
     """One record type with the parameters of a step. Values are in the application's spelling."""
 
     def __init__(
-        self, declared: Declared, params: Mapping[str, Any], side_class: type[SyncSide]
+        self,
+        declared: Declared,
+        params: Mapping[str, Any],
+        side_class: type[SyncSide],
+        described: dict[str, Any],
     ) -> None:
+        """All sides keep the types that the application has described in `described`."""
+        self._described = described
         self.name, self.declared, self.params = declared.record, declared, params
         self.fields = RecordFields(declared)
         self._stored = StoredValues(declared, is_create=False)
         self._related: dict[str, RecordType] = {}
-        # A side remembers the types that the application has described.
         self._side_class, self._side = side_class, lru_cache(_SIDES_MAX)(self._new_side)
 
     def referred(self, field: str) -> RecordType | None:
@@ -46,7 +51,7 @@ class RecordType:
         if name and name not in self._related:
             declared = self.declared.record_types[name]
             params = {**self.params, **declared.defaults}
-            self._related[name] = RecordType(declared, params, self._side_class)
+            self._related[name] = RecordType(declared, params, self._side_class, self._described)
         return self._related[name] if name else None
 
     def side(self, key: Values, values: Values) -> SyncSide:
@@ -79,6 +84,7 @@ class RecordType:
         if not matched:
             config, kinds = declared.as_children or config, {*kinds, WriteKind.DELETE}
         config = config.with_value("params", Template(self.params, "params", fixed=True))
+        config = config.with_value("described", self._described)
         compared = frozenset(x.partition(".")[0] for x in map(self._path, written) if x)
         read = compared if "fields_in" in config and config.has("fields_in") else None
         offered = frozenset(one for one in kinds if one in declared.actions)

@@ -70,6 +70,7 @@ class Saver:
     watched: tuple[str, int] | None
     checks_values: bool
     _has_progressed: bool = False
+    _held: RecordLock | None = None
 
     async def save(self, kind: RecordType, match: Any, values: Any) -> tuple[SyncRecord, str]:
         """Return the stored record, and whether it was `created`, `updated` or `unchanged`."""
@@ -173,9 +174,17 @@ class Saver:
             raise ContinueLater(0, self.watched)
 
     async def _find(self, kind: RecordType, key: Values) -> RecordId | None:
-        records = await self._side(kind, key, {}).find([key])
+        return (await self._search(kind, key, None))[0]
+
+    async def _search(
+        self, kind: RecordType, key: Values, side: SyncSide | None
+    ) -> tuple[RecordId | None, SyncRecord | None]:
+        """Return the ID of the record with a key, and the record if `side` need not read it."""
+        whole = side if getattr(side, "finds_like_get", False) else None
+        records = await (whole or self._side(kind, key, {})).find([key])
         for is_exact in (True, False):
-            ids = [one.id for one in records if kind.has_key(key, one.values, is_exact=is_exact)]
+            found = [one for one in records if kind.has_key(key, one.values, is_exact=is_exact)]
+            ids = [one.id for one in found]
             if len(ids) > 1:
                 raise StepError(
                     f"`{kind.name}` has {len(ids)} records with {_described(key)}, such as "
@@ -184,8 +193,8 @@ class Saver:
                     error_code="ambiguous_code",
                 )
             if ids:
-                return ids[0]
-        return None
+                return ids[0], found[0] if whole and _has_lines(whole, found[0]) else None
+        return None, None
 
     async def _save(
         self, kind: RecordType, key: Values, values: Values, *, may_update: bool
@@ -202,6 +211,7 @@ class Saver:
             await lock.leave(LockRow())
             return record, "saved by an earlier try"
         progress = _Progress(lock.row.unfound_id)
+        self._held = lock
         try:
             result = await self._write(kind, side, key, values, progress, may_update=may_update)
         except StepError as error:
@@ -215,6 +225,8 @@ class Saver:
                     error.error_class = ErrorClass.PERMANENT
             await lock.leave(row)
             raise
+        finally:
+            self._held = None
         await lock.leave(LockRow(unfound_id=progress.unfound_id))
         return result
 
@@ -228,8 +240,10 @@ class Saver:
         *,
         may_update: bool,
     ) -> tuple[SyncRecord, str]:
-        record_id = await self._find(kind, key)
-        current = await _read(side, progress.unfound_id if record_id is None else record_id)
+        record_id, current = await self._search(kind, key, side)
+        current = current or await _read(
+            side, progress.unfound_id if record_id is None else record_id
+        )
         if record_id is not None or current is None:
             progress.unfound_id = None
         if current is None:
@@ -247,15 +261,18 @@ class Saver:
         progress.may_still_arrive = bool(
             error and error.error_class is ErrorClass.TRANSIENT_UNKNOWN
         )
+        stored = result if isinstance(result, SyncRecord) else None
         if current is None and not isinstance(result, StepError | Stale):
             progress.unfound_id = result.id
             # A later save depends on this search, whose index may lag.
-            if not progress.may_still_arrive and (found := await self._find(kind, key)) is not None:
-                progress.unfound_id, record_id = None, found
+            if not progress.may_still_arrive:
+                record_id, found = await self._search(kind, key, None if stored else side)
+                progress.unfound_id = result.id if record_id is None else None
+                stored = stored or found
         if error:
             raise error
         record_id = current.id if current else progress.unfound_id or record_id
-        stored = result if isinstance(result, SyncRecord) else await _read(side, record_id)
+        stored = stored or await _read(side, record_id)
         outcome = f"{write.kind.value}d"
         if stored is None:
             problem = "the application does not show it; check the record before you repair it"
@@ -286,8 +303,25 @@ class Saver:
     ) -> T:
         # An application may repeat its response to a key that it has seen.
         key = EffectKey(f"{self.call.effect_key}.{uuid.uuid4().hex[:12]}")
-        call = replace(self.call, effect_key=key, is_once=is_write, is_pure=not is_write)
-        return await perform(self.client, call)
+        permits = self.call.permits and self.call.permits.while_holding(self._keep_lock)
+
+        def request() -> Awaitable[T]:
+            # Only `_keep_lock` may extend the deadline, on which the lock's waiters rely.
+            call = replace(self.call, effect_key=key, rolling_timeouts=None, permits=permits)
+            return perform(self.client, replace(call, is_once=is_write, is_pure=not is_write))
+
+        return await (permits.send(request) if permits else request())
+
+    async def _keep_lock(self) -> None:
+        """Start the timeout and the lock's time again, while a rate limit delays the requests."""
+        call, now_s = self.call, asyncio.get_running_loop().time()
+        if call.rolling_timeouts is None or call.deadline - now_s > call.timeout_s * 3 / 4:
+            return
+        if self._held is not None and not await self._held.renew():
+            message = "another execution has taken over the record while this one waited"
+            raise StepError(message, error_class=ErrorClass.TRANSIENT_DEFINITE, error_code="stale")
+        call.rolling_timeouts.restart()
+        self.call = replace(call, deadline=now_s + call.timeout_s)
 
 
 async def _read(side: SyncSide, record_id: RecordId | None) -> SyncRecord | None:
@@ -297,6 +331,11 @@ async def _read(side: SyncSide, record_id: RecordId | None) -> SyncRecord | None
     if isinstance(record, StepError):
         raise record
     return record
+
+
+def _has_lines(side: SyncSide, record: SyncRecord) -> bool:
+    """Return False if a search could not read a record's lines. Only `get` reports why."""
+    return all(one.name in record.values for one in side.fields.children)
 
 
 def _error_of(result: WriteResult) -> StepError | None:

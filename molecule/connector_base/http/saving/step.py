@@ -59,6 +59,7 @@ class RecordSave(CoreCapabilities, standard=True):
         self._checks_values = stored_values.is_checked(operation, config)
         self._runs: dict[tuple[str, int], RunMemory] = {}
         self._latest_type: RecordType | None = None
+        self._described: dict[str, Any] = {}
         self._fields.check_writable(config)
         self.sends_document = not config.has("values")
         self.data_flow = replace(READS_ONE, reads_document=self.sends_document)
@@ -132,7 +133,7 @@ class RecordSave(CoreCapabilities, standard=True):
 
     def _record_type(self, params: dict[str, Any]) -> RecordType:
         if self._latest_type is None or self._latest_type.params != params:
-            self._latest_type = RecordType(self._declared, params, self._side)
+            self._latest_type = RecordType(self._declared, params, self._side, self._described)
         return self._latest_type
 
     def _memory(self, lineage: Lineage | None) -> RunMemory:

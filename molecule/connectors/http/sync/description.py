@@ -33,11 +33,11 @@ class _Known(NamedTuple):
 
 
 class Description(Endpoint):
-    """The `describe` request. Its copies share the responses."""
+    """The `describe` request. Its copies share the responses, as do sides with one `described`."""
 
     def __init__(self, side: Config) -> None:
         super().__init__(side, "describe")
-        self._known: dict[str, _Known] = {}
+        self._known: dict[str, _Known] = side.anything("described") if "described" in side else {}
 
     @classmethod
     def of(cls, side: Config) -> Self | None:

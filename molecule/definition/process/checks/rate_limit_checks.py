@@ -1,6 +1,7 @@
 """Reject rate limits on steps that send several requests in one call.
 
-A rate-limit permit covers one request.
+A rate-limit permit covers one request. Only the HTTP client takes further ones during a call, and
+not for all pages of a `once` list, whose intent may end first.
 
 Invariant: a `rate` is never exceeded, so it cannot be combined with such a step.
 """
