@@ -14,7 +14,7 @@ application:
     - Every field has the type that Odoo reports, including custom fields. An empty field is null, a reference is an ID, and a time has its offset.
     - A step reads only the fields in the parameter `fields`. A sync also reads each field that it maps.
     - Write lines as objects, as in `order_line:` with the item `{product_id, product_uom_qty}`. An object with an `id` changes that line, any other adds a line, and the remaining lines stay. Reads return the IDs of the lines, which have their own record types.
-    - Stock and other values that Odoo computes for each read do not move `write_date`. A sync that maps one lists all records in each poll. A step with `cursor` misses such a change, so follow `stock` instead.
+    - Stock and other values that Odoo computes for each read do not move `write_date`. A sync or a `cursor` list that uses one reads and compares all records in each run, and `since` is refused. For a large catalog, follow `stock` instead.
     - A line's `product_id` is an ID from `products`, which are Odoo's variants. If you send a template's ID and a variant has the same number, the line gets that variant.
     - A product's `name`, `type`, `list_price`, `description_sale` and `categ_id` are stored in its template. Writing one of them changes all variants of that template.
     - Lists include archived records. To narrow a list, set the parameter `domain`.
@@ -175,6 +175,7 @@ records:
     create: {path: /product.product/create}
     update: {path: /product.product/write}
     delete: {path: /product.product/unlink}
+    untracked: [qty_available, free_qty, virtual_available, incoming_qty, outgoing_qty, lst_price]
     params:
       fields:
         default: [name, default_code, barcode, type, list_price, lst_price, description_sale, categ_id, product_tmpl_id,
@@ -206,6 +207,7 @@ records:
     create: {path: /product.template/create}
     update: {path: /product.template/write}
     delete: {path: /product.template/unlink}
+    untracked: [qty_available, virtual_available, incoming_qty, outgoing_qty]
     params:
       fields:
         default: [name, default_code, barcode, type, list_price, description_sale, categ_id, product_variant_id, active,
@@ -272,7 +274,9 @@ records:
       parent: order_id
       create_in: order_line
       cascade: true
-      list: {body: {domain: '${$append(params.domain, [["order_id", "=", $number(parent)]])}'}}
+      list:
+        more: $count($) >= 500
+        body: {domain: '${$append(params.domain, [["order_id", "=", $number(parent)]])}', limit: 500}
     params:
       fields:
         default: [order_id, sequence, product_id, name, product_uom_qty, price_unit, discount, tax_ids, price_subtotal,
@@ -383,7 +387,9 @@ records:
       parent: move_id
       create_in: invoice_line_ids
       cascade: true
-      list: {body: {domain: '${$append(params.domain, [["move_id", "=", $number(parent)]])}'}}
+      list:
+        more: $count($) >= 500
+        body: {domain: '${$append(params.domain, [["move_id", "=", $number(parent)]])}', limit: 500}
     params:
       fields:
         default: [move_id, sequence, product_id, name, quantity, price_unit, discount, tax_ids, price_subtotal, price_total,

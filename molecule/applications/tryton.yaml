@@ -25,7 +25,7 @@ application:
     - "Tryton refuses to change the other fields of an inactive party, address, product or template. A sync can reactivate and change a record at once, but an `update` step must send `active: true` alone first."
     - "A create with `active: false` takes two requests, and the record is active between them. If the step has a `verify`, check `active` there too."
     - "`write_date` is the creation time if a record was never edited, so a list step can use `cursor: write_date`."
-    - "If a change to a line changes a sale's total, the sale keeps its `write_date`, so `cursor`, `since` and a sync's poll for changes miss the new total. Also run `sale_lines.list` with `cursor: write_date`, and read each line's `sale` with `sales.get`. That list does not show deleted lines, so list all sales regularly too."
+    - "The totals of sales and invoices, and a party's `email` and `phone`, can change without `write_date`. A sync or a `cursor` list that uses one reads and compares all records in each run, and `since` is refused."
     - Each connection works for one company. If its test fails with 404, check the company's ID.
   sources:
     sign-in, paging and filters: https://pypi.org/project/trytond/
@@ -120,6 +120,7 @@ defaults:
 records:
   parties:
     title: Parties
+    untracked: [email, phone]
     list: /party.party?s=100&f=code&f=name&f=active&f=email&f=phone&f=create_date&f=write_date
     item: /party.party/${id}?f=code&f=name&f=active&f=email&f=phone&f=create_date&f=write_date
     find: {fields: [code, name]}
@@ -202,6 +203,7 @@ records:
       active: boolean
   sales:
     title: Sales
+    untracked: [untaxed_amount, tax_amount, total_amount]
     list: /sale.sale?s=100&f=number&f=reference&f=description&f=company&f=currency&f=party&f=sale_date&f=state&f=untaxed_amount&f=total_amount&f=create_date&f=write_date
     item: /sale.sale/${id}?f=number&f=reference&f=description&f=company&f=currency&f=party&f=sale_date&f=state&f=untaxed_amount&f=total_amount&f=create_date&f=write_date
     find: {fields: [number, reference, party]}
@@ -239,6 +241,7 @@ records:
       amount: {type: decimal, read_only: true}
   invoices:
     title: Invoices
+    untracked: [untaxed_amount, tax_amount, total_amount, amount_to_pay]
     list: /account.invoice?s=100&f=number&f=type&f=reference&f=description&f=company&f=currency&f=party&f=invoice_address&f=account&f=journal&f=invoice_date&f=state&f=total_amount&f=amount_to_pay&f=create_date&f=write_date
     item: /account.invoice/${id}?f=number&f=type&f=reference&f=description&f=company&f=currency&f=party&f=invoice_address&f=account&f=journal&f=invoice_date&f=state&f=total_amount&f=amount_to_pay&f=create_date&f=write_date
     find: {fields: [number, reference, party]}

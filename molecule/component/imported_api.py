@@ -230,6 +230,28 @@ class Declared:
     """The settings of the record type as the lines of another record."""
 
 
+@dataclass(frozen=True, slots=True)
+class FieldUse:
+    """The fields of a step's records that the later steps read."""
+
+    names: frozenset[str]
+    is_whole: bool
+    """Whether a step may read any field, as when it writes the whole record."""
+    is_returned: bool
+    """Whether the execution's result may have the whole record."""
+
+
+@runtime_checkable
+class MayMissChanges(Protocol):
+    """A list of changed records, some of whose fields can change without its change time."""
+
+    may_miss_changes: bool
+
+    def follow_fields(self, use: FieldUse) -> None:
+        """Also output the changes of these fields. Raises `InvalidConfig` if it cannot."""
+        ...
+
+
 class ProfileProtocol(Protocol):
     """Creates the steps of profiles for one connector. It is constructed without arguments."""
 

@@ -47,6 +47,7 @@ _MISSING: Final = object()
 _NAMES_SHOWN: Final = 30
 _OVERLAP_MAX: Final = 10_000
 """Lower than for a query, because the digests are checkpointed with every page."""
+_COMPARED_MAX: Final = 50_000
 _SHORT_LOAD_MAX: Final = 500
 """A load remembers all of so many items, in case the cursor has to stay behind them."""
 _EPOCH: Final = dt.datetime.fromtimestamp(0, dt.UTC)
@@ -78,6 +79,13 @@ class Progress:
     earlier: dict[str, str] = field(default_factory=dict)
     """The overlap of the previous load, without the items that this one has met."""
     delivered: dict[str, str] = field(default_factory=dict)
+    untracked: str = ""
+    """A field that can change without the cursor's, so that all items are read and compared."""
+
+    @property
+    def overlap_max(self) -> int:
+        """The number of items that the next load can recognise."""
+        return _COMPARED_MAX if self.untracked else _OVERLAP_MAX
 
 
 class ApiCursor(CursorSettings):
@@ -119,6 +127,8 @@ class ApiCursor(CursorSettings):
                 load.bound = own or self.minus_lookback(value)
         elif value is not None:
             load.note = f"the saved cursor {value} was discarded, because its settings have changed"
+        if load.untracked:
+            load.bound = None
 
     @staticmethod
     def requested(bound: str) -> str:
@@ -132,7 +142,8 @@ class ApiCursor(CursorSettings):
                 server_s = parsedate_to_datetime(headers.get("date", "")).timestamp()
                 load.started_s = min(load.started_s, server_s - (time.time() - load.started_s))
         # An API that was asked for changes knows best what has changed.
-        floor = self.since if self.parameter else load.bound
+        is_first_comparison = load.untracked and load.saved is None
+        floor = self.since if self.parameter or is_first_comparison else load.bound
         lowest = self._rank(floor) if floor else None
         expected = self._rank(self.requested(load.bound)) if load.bound else None
         kept = []
@@ -145,13 +156,17 @@ class ApiCursor(CursorSettings):
         if not load.filled_pages:
             load.highest_of_first_page = load.highest
         load.filled_pages += bool(items)
-        return self._without_repeats(load, kept)
+        if not load.untracked:
+            return self._without_repeats(load, kept)
+        # The items before `since` are remembered too, or the next load would take them for new.
+        new = self._without_repeats(load, [(NULL, None, one) for one in items])
+        return [one for _, _, one in kept] if is_first_comparison else new
 
     def _without_repeats(
         self, load: Progress, page: list[tuple[str, Decimal | None, Any]]
     ) -> list[Any]:
         """Return the new and changed items, and remember those that the next load reads again."""
-        overlap = Overlap(_OVERLAP_MAX, load.earlier, load.delivered)
+        overlap = Overlap(load.overlap_max, load.earlier, load.delivered)
         load.items += len(page)
         floor = self._overlap_floor(load)
         again = [one for one in page if one[1] is None or floor is None or one[1] >= floor]
@@ -237,7 +252,7 @@ class ApiCursor(CursorSettings):
         value = self._max(safe, load.saved, self.since)
         # A wrong `lookback` fails now instead of in the next load.
         next_bound = None if value is None else self._next_bound(load, value)
-        overlap = Overlap(_OVERLAP_MAX, {}, load.delivered)
+        overlap = Overlap(load.overlap_max, {}, load.delivered)
         overlap.trim(self._rank_or_none, self._overlap_floor(load))
         state = {
             "settings": [*self._settings, load.source],
@@ -260,7 +275,15 @@ class ApiCursor(CursorSettings):
                 f"warning: the API returned {load.older_items} older items, so check that it has "
                 f"the parameter {self.parameter}"
             )
-        return "; ".join(filter(None, (*notes, overlap.warning())))
+        if not load.untracked:
+            return "; ".join(filter(None, (*notes, overlap.warning())))
+        notes.append(f"all items were compared, because {load.untracked} can change on its own")
+        if load.items > _COMPARED_MAX:
+            notes.append(
+                f"warning: the next load repeats the items beyond the first {_COMPARED_MAX:,}; "
+                "remove `cursor`, and add a `diff` step"
+            )
+        return "; ".join(filter(None, notes))
 
     def _safe_value(self, load: Progress) -> str | None:
         """Return the highest value below which the load cannot have missed a change."""

@@ -33,6 +33,8 @@ from molecule.component.spec import Field
 from molecule.connector_base.http import incremental
 from molecule.connector_base.http.foreign_urls import origin
 from molecule.connector_base.http.lists import probes
+from molecule.connector_base.http.lists.changing.boundaries import PAST_THE_END, Boundaries
+from molecule.connector_base.http.lists.changing.positions import Numbering
 from molecule.connector_base.http.lists.completeness import (
     Certainty,
     Page,
@@ -42,7 +44,7 @@ from molecule.connector_base.http.lists.completeness import (
     fingerprints,
     incomplete_list,
 )
-from molecule.connector_base.http.lists.evidence import Evidence, count_of, is_positional
+from molecule.connector_base.http.lists.evidence import Evidence, count_of
 from molecule.connector_base.http.lists.statements import with_position
 from molecule.connector_base.http.messages import (
     REQUEST_HEAD_FIELDS,
@@ -84,7 +86,6 @@ _REL: Final = re.compile(r";\s*rel\s*=\s*(?:\"([^\"]*)\"|([^\s;,\"]+))", re.IGNO
 _FIELD_PATH: Final = re.compile(r"\w+(?:\.\w+)+")
 _NAME: Final = r"(?:[^\W\d]\w*|`[^`]+`)"
 _FIELD: Final = re.compile(rf"(?!(?:true|false|null)$){_NAME}(?:\.{_NAME})*")
-PAST_THE_END: Final = (400, 404, 416)
 _NO_LIST: Final = (ErrorClass.PERMANENT, ErrorClass.LIMIT)
 _NO_POSITION: Final = ("0", "-1")
 """The cursors that some APIs return on the last page, and that lead to the first one."""
@@ -197,6 +198,8 @@ class BasePaginate(CoreCapabilities, NormalizesRequests):
     effect = Effect.PURE
     default_output = "replace"
     is_paged = True
+    _key: tuple[str, ...] = ()
+    """The fields that identify an item, if they are declared."""
 
     def __init__(self, config: Config) -> None:
         self._head = RequestHead(config)
@@ -264,7 +267,7 @@ class BasePaginate(CoreCapabilities, NormalizesRequests):
                 "step": context.step,
                 "request_digest": hashlib.sha256(identity).hexdigest(),
             }
-        return request_for(self._paging.with_first_position(page))
+        return _request_for(self._paging.with_first_position(page))
 
     def normalize_request(self, request: Request) -> Request:
         """Leave out the time, which only the expressions that read the response use."""
@@ -283,12 +286,12 @@ class BasePaginate(CoreCapabilities, NormalizesRequests):
                 text = cursor.requested(load.bound)
                 is_number = self._paging.is_in_body and NUMBER.fullmatch(text)
                 value = lossless_json.loads_stored(text.encode()) if is_number else text
-                request = request_for(self._paging.with_parameter(page, value, cursor.parameter))
+                request = _request_for(self._paging.with_parameter(page, value, cursor.parameter))
         reply = await self._read_page(client, request, call, load)
         if reply.next_request is None:
             return replace(reply, detail=f"{reply.detail}; {await cursor.finish(load, call)}")
         following = {**reply.next_request.body, "load": asdict(load)}
-        return replace(reply, next_request=request_for(following))
+        return replace(reply, next_request=_request_for(following))
 
     async def _read_page(
         self,
@@ -297,39 +300,52 @@ class BasePaginate(CoreCapabilities, NormalizesRequests):
         call: CallContext,
         load: incremental.Progress | None = None,
     ) -> Reply:
-        counts = {name: request.body.get(name, 0) for name in ("pages", "items")}
-        progress = self._progress(request.body.get("progress", {}) | counts)
-        return await self._read_next(client, request, call, load, progress)
-
-    async def _read_next(
-        self,
-        client: HttpSender,
-        request: Request,
-        call: CallContext,
-        load: incremental.Progress | None,
-        progress: Progress,
-    ) -> Reply:
         page = request.body
-        names = Names(now_ms=page["now_ms"])
-        request = self._encoded(request)
+        counts = {name: page.get(name, 0) for name in ("pages", "items")}
+        progress = self._progress(page.get("progress", {}) | counts)
+        boundaries = Boundaries.restore(page.get("boundaries"))
+        if boundaries and boundaries.is_rereading:
+            return await self._reread(
+                client, page, call, load, progress=progress, boundaries=boundaries
+            )
         if "probes" in page:
             await self._probe(client, page, progress, call)
             reply = await self._reply([], {}, progress, call=call, load=load)
-            return _before_probes(reply, page, page["probes"][1:])
+            return _followed_by_probes(reply, page, page["probes"][1:])
         if page.get("checks_offsets"):
             probed = await self._items_at(client, page, 1, call)
             repeats = int(probes.counts_from_one(probed, page["start"], progress))
-            return await self._again(
-                {**page, "checks_offsets": False, "repeats": repeats}, call, load
-            )
+            page = {**page, "checks_offsets": False, "repeats": repeats}
+            return await self._again(page, call, load, progress)
+        request = self._encoded(request)
         try:
             response = await self._fetch_page(client, request, call)
         except StepError as error:
+            if boundaries and boundaries.recovers_from(error):
+                return await self._again(self._aligned(page, boundaries), call, load, progress)
             self._require_end(error, progress)
             progress.finish(self._paging.rules).check()
-            self._aligned(client, [], Page(size=0, has_next=False), progress)
+            if boundaries:
+                boundaries.align([], Page(size=0, has_next=False), None, progress)
             reply = await self._reply([], {}, progress, call=call, load=load)
-            return self._ended(client, reply, page, progress)
+            return self._ended(client, reply, page, progress, boundaries)
+        return await self._use_page(
+            client, request, response, call, load, progress=progress, boundaries=boundaries
+        )
+
+    async def _use_page(
+        self,
+        client: HttpSender,
+        request: Request,
+        response: body_errors.RawResponse,
+        call: CallContext,
+        load: incremental.Progress | None,
+        *,
+        progress: Progress,
+        boundaries: Boundaries | None,
+    ) -> Reply:
+        """Return the items of a page, and the request that follows it."""
+        page, rules = request.body, self._paging.rules
         _, response_headers, received = response
         size = page.get("bytes", 0) + len(received)
         if size > _BYTES_MAX and not call.takes_long_lists:
@@ -338,33 +354,44 @@ class BasePaginate(CoreCapabilities, NormalizesRequests):
             )
         body, items = await self._parsed(client, request, response)
         facts, following = await self._paging.inspect(
-            client, page, response_headers, body=body, names=names, items=items, progress=progress
+            client,
+            page,
+            response_headers,
+            body=body,
+            names=Names(now_ms=page["now_ms"]),
+            items=items,
+            progress=progress,
+            number=boundaries.page_number if boundaries else progress.pages,
         )
-        items = self._aligned(client, items, facts, progress)
-        rules, keys = self._paging.rules, fingerprints(items)
         start = page.get("start") if "pages" in page else _start_of(items, following, rules)
         if start and page.get("may_restart") and _restarts(start, items, following):
             progress.finish(rules).check()
             return await self._reply([], {}, progress, call=call, load=load)
-        may_check = not (
-            rules.rereads or "repeats" in page or getattr(client, "skips_probes", False)
-        )
+        # The responses of a test case, and those that a draft pins for one, are only the pages.
+        is_live = not getattr(client, "skips_probes", False)
+        if "pages" not in page and is_live and not call.is_once:
+            boundaries = self._boundaries(page, following, items, facts)
+        may_check = is_live and "repeats" not in page
         if self._paging.assumes_offset and may_check:
+            is_plain_second = progress.pages == 1 and not (boundaries and boundaries.overlaps)
             if "pages" not in page:
                 start = (start or {}) | probes.offset_marks(items)
-            elif progress.pages == 1 and probes.may_count_from_one(items, start or {}):
-                return await self._again({**page, "checks_offsets": True}, call, load)
+            elif is_plain_second and probes.may_count_from_one(items, start or {}):
+                return await self._again({**page, "checks_offsets": True}, call, load, progress)
         page = {**page, "start": start}
+        if boundaries:
+            if (aligned := boundaries.align(items, facts, following, progress)) is None:
+                return await self._again(self._aligned(page, boundaries), call, load, progress)
+            items, facts = aligned
         is_second_repeated = progress.pages == 1 and probes.may_count_from_one(items, start or {})
         is_checked = rules.deletes or rules.has_declared_total or facts.total is not None
         facts = replace(
             facts,
             size=len(items),
-            keys=keys,
+            keys=fingerprints(items),
             repeats=page.get("repeats", 0) if is_second_repeated else 0,
             items=items if is_checked else None,
             notes=facts.notes if self._errors.detects else {},
-            is_positional="previous" in page and is_positional(page["path"]),
         )
         verdict = progress.advance(facts, rules, may_probe=progress.pages + 1 < self._pages_max)
         verdict.check()
@@ -375,22 +402,69 @@ class BasePaginate(CoreCapabilities, NormalizesRequests):
                 field="items",
             )
         items = progress.without_repeats(items[verdict.repeats :])
+        items = boundaries.admit(items, progress) if boundaries else items
         reply = await self._reply(items, response_headers, progress, call=call, load=load)
         if not verdict.continues:
             progress.is_end_announced |= facts.is_stopped
-            return self._ended(client, reply, page, progress)
-        if progress.pages >= self._pages_max:
+            return self._ended(client, reply, page, progress, boundaries)
+        if progress.whole_pages(facts) >= self._pages_max:
             raise _limit_error(
                 f"the list has more than {self._pages_max} pages (pages_max)", "pages_max"
             )
-        if rules.is_counted:
-            following = self._paging.at(page, progress.pages, progress.offset)
-        elif verdict.steps_back or following is None:
-            following = {**page, "path": page["previous"]}
+        following = following or self._paging.at(page, progress.pages, progress.offset)
+        following = self._aligned(following, boundaries) if boundaries else following
+        following |= {**_state_of(progress), "bytes": size, "start": start}
+        return replace(reply, next_request=_request_for(following))
+
+    def _boundaries(
+        self, page: _Page, following: _Page | None, items: list[Any], facts: Page
+    ) -> Boundaries | None:
+        boundaries = Boundaries.of(
+            page,
+            following,
+            items,
+            facts,
+            numbering=self._paging.numbering,
+            key=self._key,
+            keeps_versions=self.data_flow.extent is Extent.CHANGES,
+        )
+        if boundaries:
+            boundaries.may_count_from_one = self._paging.assumes_offset
+        return boundaries
+
+    def _aligned(self, page: _Page, boundaries: Boundaries) -> _Page:
+        """Return the request that the check of the boundaries needs next."""
+        state = boundaries.state()
+        address = boundaries.request(self._paging.with_parameter) if state else {}
+        return {**page, **address, "boundaries": state}
+
+    async def _reread(
+        self,
+        client: HttpSender,
+        page: _Page,
+        call: CallContext,
+        load: incremental.Progress | None,
+        *,
+        progress: Progress,
+        boundaries: Boundaries,
+    ) -> Reply:
+        """Read a page again, and return the records that have moved between two pages."""
+        request, items, headers = self._encoded(_request_for(page)), [], {}
+        try:
+            response = await self._fetch_page(client, request, call)
+        except StepError as error:
+            ends = (*PAST_THE_END, self._end_status or HTTPStatus.NOT_FOUND)
+            if not boundaries.start or error.facts.get("status") not in ends:
+                raise
         else:
-            following = {**following, "previous": page["path"]}
-        following |= {**state_of(progress), "bytes": size, "start": start}
-        return replace(reply, next_request=request_for(following))
+            headers, (_, items) = response[1], await self._parsed(client, request, response)
+        items, continues = boundaries.reread(items)
+        progress.note_found(len(items))
+        reply = await self._reply(items, headers, progress, call=call, load=load)
+        if not continues:
+            return self._before_probes(client, reply, page, progress, boundaries)
+        following = self._aligned(page, boundaries) | _state_of(progress)
+        return replace(reply, next_request=_request_for(following))
 
     async def _parsed(
         self, client: HttpSender, request: Request, response: body_errors.RawResponse
@@ -410,21 +484,12 @@ class BasePaginate(CoreCapabilities, NormalizesRequests):
             raise incomplete_list(failure)
         return body, items
 
-    def _aligned(
-        self, _client: HttpSender, items: list[Any], _facts: Page, _progress: Progress
-    ) -> list[Any]:
-        """Return a page's items without those that were requested twice on purpose."""
-        return items
-
     async def _again(
-        self, page: _Page, call: CallContext, load: incremental.Progress | None
+        self, page: _Page, call: CallContext, load: incremental.Progress | None, progress: Progress
     ) -> Reply:
         """Output nothing, so that the next request has a call of its own for the rate limit."""
-        counts = {name: page[name] for name in ("pages", "items")}
-        reply = await self._reply(
-            [], {}, self._progress(page["progress"] | counts), call=call, load=load
-        )
-        return replace(reply, next_request=request_for(page))
+        reply = await self._reply([], {}, progress, call=call, load=load)
+        return replace(reply, next_request=_request_for(page | _state_of(progress)))
 
     def _encoded(self, request: Request) -> Request:
         page = request.body
@@ -451,15 +516,35 @@ class BasePaginate(CoreCapabilities, NormalizesRequests):
             )
         raise error
 
-    def _ended(self, client: HttpSender, reply: Reply, page: _Page, progress: Progress) -> Reply:
-        """Return the reply for the last page, followed by the probes that the list needs."""
+    def _ended(
+        self,
+        client: HttpSender,
+        reply: Reply,
+        page: _Page,
+        progress: Progress,
+        boundaries: Boundaries | None,
+    ) -> Reply:
+        """Return the reply for the last page, followed by the requests that check the list."""
+        if not (boundaries and boundaries.needs_rereads()):
+            return self._before_probes(client, reply, page, progress, boundaries)
+        following = self._aligned(page, boundaries) | _state_of(progress)
+        return replace(reply, next_request=_request_for(following))
+
+    def _before_probes(
+        self,
+        client: HttpSender,
+        reply: Reply,
+        page: _Page,
+        progress: Progress,
+        boundaries: Boundaries | None,
+    ) -> Reply:
         paging = self._paging
         planned = probes.plan(progress, paging.rules, assumes_first=paging.assumes_first)
-        # The responses of a test case, and those that a draft pins for one, are only the pages.
         if not planned or not page.get("start") or getattr(client, "skips_probes", False):
             return reply
-        after_end = paging.at(page, progress.pages, progress.offset) | state_of(progress)
-        return _before_probes(reply, after_end, list(map(list, planned)))
+        page = {**page, **boundaries.first_request, "boundaries": None} if boundaries else page
+        after_end = paging.at(page, progress.pages, progress.offset) | _state_of(progress)
+        return _followed_by_probes(reply, after_end, list(map(list, planned)))
 
     async def _probe(
         self, client: HttpSender, page: _Page, progress: Progress, call: CallContext
@@ -474,7 +559,7 @@ class BasePaginate(CoreCapabilities, NormalizesRequests):
         self, client: HttpSender, page: _Page, position: int, call: CallContext
     ) -> list[Any]:
         """Return the items at a position, or none if the API refuses it."""
-        request = self._encoded(request_for(self._paging.at(page, position, position)))
+        request = self._encoded(_request_for(self._paging.at(page, position, position)))
         try:
             _, headers, content = await self._fetch_page(client, request, call)
         except StepError as error:
@@ -573,6 +658,8 @@ class PageRules:
             total_advice="check `by`, `first` and the sort order, narrow the query if the server "
             "limits it, or set `total: false` if that number is no count or you want only a part",
         )
+        is_counted = self.rules.is_counted
+        self.numbering = Numbering("", self._first, not is_offset) if is_counted else None
         self._assumes_link = config.is_omitted("by") and not (
             self._more or self.rules.has_declared_total
         )
@@ -637,8 +724,9 @@ class PageRules:
         names: Names,
         items: list[Any],
         progress: Progress,
+        number: int,
     ) -> tuple[Page, _Page | None]:
-        """Return the facts of a page, and the next request if the page names one."""
+        """Return the facts of the page after `number` others, and the request that it names."""
         evidence = Evidence(body, headers, self._items_path)
         more = await self._declared_more(body, names)
         following = position = None
@@ -648,7 +736,7 @@ class PageRules:
         flag, wording = evidence.flag()
         pages = None if self.by != "page" or self._skips_pages else evidence.page_count(len(items))
         if flag is None and pages is not None:
-            flag, wording = progress.pages + 1 < pages, f"the list has {pages} pages"
+            flag, wording = number + 1 < pages, f"the list has {pages} pages"
             flag = None if flag and self.rules.ignores_totals else flag
         if flag is None and not self.rules.ignores_totals and (cut := evidence.truncation()):
             flag, wording = True, cut
@@ -767,15 +855,15 @@ def _restarts(start: Mapping[str, str], items: list[Any], following: _Page | Non
     return has_same_next or (bool(items) and probes.opening(items) == start["items"])
 
 
-def state_of(progress: Progress) -> _Page:
+def _state_of(progress: Progress) -> _Page:
     """Return the entries with which a request carries the progress."""
     state = asdict(progress)
     return {"pages": state.pop("pages"), "items": state.pop("items"), "progress": state}
 
 
-def _before_probes(reply: Reply, page: _Page, pending: list[Any]) -> Reply:
+def _followed_by_probes(reply: Reply, page: _Page, pending: list[Any]) -> Reply:
     """Give each probe a call of its own, so that the rate limit and the retries apply to it."""
-    following = request_for({**page, "probes": pending}) if pending else None
+    following = _request_for({**page, "probes": pending}) if pending else None
     return replace(reply, next_request=following)
 
 
@@ -828,7 +916,7 @@ def _has_list(value: Any) -> bool:
     return isinstance(value, list)
 
 
-def request_for(page: _Page) -> Request:
+def _request_for(page: _Page) -> Request:
     """Return the request that sends a page's method and path."""
     return Request(f"{page['method']} {page['path']}", page)
 

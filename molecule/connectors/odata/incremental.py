@@ -64,7 +64,7 @@ class IncrementalQuery(ODataQuery, CoreCapabilities):
     async def perform(self, client: OData, request: Request, call: CallContext) -> Reply:
         """Return the changed entities of one page, and submit the cursor after the last one."""
         state, load = request.body, Progress(**request.body["load"])
-        if not state.keys() & {"next", "recheck"}:
+        if "next" not in state:
             await self.cursor.start(load, f"{client.base_url}/{self.resource.entity_set}", call)
             if load.bound is not None:
                 own = ["(", *state["filter"], ") and "] if state["filter"] else []

@@ -3,7 +3,7 @@
 import types
 from collections.abc import Mapping
 from dataclasses import replace
-from functools import cache, partial
+from functools import cache
 from typing import Any, Final, cast
 
 from molecule.component.config import Config
@@ -33,7 +33,6 @@ from molecule.connectors.odata.incremental import IncrementalQuery
 from molecule.connectors.odata.protocol import generic_operations
 from molecule.connectors.odata.resource import COMMON_FIELDS
 from molecule.connectors.odata.responses import read_result
-from molecule.connectors.odata.shifted_pages import ShiftedPages
 from molecule.connectors.odata.sync_side import ODataSide, read_service
 from molecule.connectors.odata.values import decimal_paths
 from molecule.expression.names import Names
@@ -165,7 +164,6 @@ class _RecordStep:
             for name in ("match", "since")
         )
         self._since = None if has_cursor else since
-        self._lists_changes = has_cursor or since is not None
         if self._since is not None:
             if not self._changed:
                 raise InvalidConfig(
@@ -237,16 +235,6 @@ class _RecordStep:
         options = [("select", self._select), *request.body.get("options", {}).items()]
         selected = selected_fields(options) if sent is None else ()
         return cast("Reply", self._record_fields.read_all(reply, request, selected))
-
-    async def _read_page(self: Any, client: Any, request: Request, call: CallContext) -> Any:
-        read = partial(cast("Any", super())._read_page, client, call=call)  # noqa: SLF001
-        state = request.body
-        if self._is_counted or "$top" in state.get("options", ()):
-            return await read(request)
-        is_first = not state.keys() & {"next", "recheck"}
-        path = self._first_path(state, client.version) if is_first else state.get("next", "")
-        pages = ShiftedPages(self._key_names, read, keeps_versions=self._lists_changes)
-        return await pages.read(request, path)
 
     async def _former(self: Any, client: Any, request: Request, call: CallContext) -> Any:
         """Return the entity before an update, or None if the service does not show it."""

@@ -8,9 +8,10 @@ from typing import Any, Final
 from molecule.component.capabilities import Capabilities
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
-from molecule.component.data_flow import READS_MANY, READS_ONE
+from molecule.component.data_flow import READS_MANY, READS_ONE, Extent
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
+from molecule.connector_base.http.lists.changing.boundaries import Boundaries
 from molecule.connector_base.http.lists.completeness import (
     Page,
     Progress,
@@ -122,6 +123,8 @@ class ODataQuery(Capabilities, standard=True):
     data_flow = READS_MANY
     effect = Effect.PURE
     default_output = "replace"
+    _key_names: tuple[str, ...] = ()
+    """The properties that identify an entity, if they are declared."""
 
     def __init__(self, config: Config) -> None:
         self.resource = Resource(config)
@@ -167,51 +170,114 @@ class ODataQuery(Capabilities, standard=True):
         state = request.body
         path = state.get("next") or self._first_path(state, client.version)
         headers, types = {**self._prefer, **state["headers"]}, self.resource.types
-        body, received = await client.read(path, call, headers)
+        counts = {"pages": state.get("pages", 0), "items": state.get("count", 0)}
+        progress = Progress.restore(state.get("progress", {}) | counts)
+        boundaries = Boundaries.restore(state.get("boundaries"))
+        try:
+            body, received = await client.read(path, call, headers)
+        except StepError as error:
+            if not (boundaries and boundaries.recovers_from(error)):
+                raise
+            return self._reply(
+                request, [], progress, boundaries.request(), boundaries, call=call
+            ), {}
         page = read_page(body, client.version)
         entities = from_wire(page.entities, client.version, types)
         await LinkFollower(client, call, headers, types, self._pages_max).complete(entities, path)
+        if boundaries and boundaries.is_rereading:
+            entities, continues = boundaries.reread(entities)
+            progress.note_found(len(entities))
+            following = boundaries.request() if continues else None
+            return self._reply(
+                request, entities, progress, following, boundaries, call=call
+            ), received
         link = page.next_link and relative_path(client.base_url, path, page.next_link)
-        counts = {"pages": state.get("pages", 0), "items": state.get("count", 0)}
-        progress = Progress.restore(state.get("progress", {}) | counts)
-        options = state.get("options", {})
-        window = {name: count_of(options.get(name)) for name in ("$skip", "$top")}
+        following = {"path": link} if link else None
         facts = Page(
             size=len(entities),
-            keys=fingerprints(entities),
             has_next=bool(link),
             links_to_itself=link == path,
             # A total proves nothing unless the query's `$skip` and `$top` are known.
             total=page.total if "options" in state else None,
         )
-        verdict = progress.advance(
-            facts, replace(_RULES, start=window["$skip"] or 0, limit=window["$top"])
+        # An overlap would count towards `$top`, which asks for only a part anyway.
+        may_overlap = not (self._in_verify or call.is_once or "$top" in state.get("options", ()))
+        if "next" not in state and may_overlap:
+            boundaries = Boundaries.of(
+                {"path": path},
+                following,
+                entities,
+                facts,
+                key=self._key_names,
+                keeps_versions=self.data_flow.extent is Extent.CHANGES,
+            )
+        entities, following = self._advance(
+            state, entities, facts, following, progress=progress, boundaries=boundaries
         )
+        return self._reply(request, entities, progress, following, boundaries, call=call), received
+
+    def _advance(
+        self,
+        state: Mapping[str, Any],
+        entities: list[Any],
+        facts: Page,
+        following: dict[str, Any] | None,
+        *,
+        progress: Progress,
+        boundaries: Boundaries | None,
+    ) -> tuple[list[Any], dict[str, Any] | None]:
+        """Return the new entities of a page, and the `path` to request next if there is one."""
+        if boundaries:
+            if (aligned := boundaries.align(entities, facts, following, progress)) is None:
+                return [], boundaries.request()
+            entities, facts = aligned
+        skip, top = (count_of(state.get("options", {}).get(name)) for name in ("$skip", "$top"))
+        facts = replace(facts, size=len(entities), keys=fingerprints(entities))
+        verdict = progress.advance(facts, replace(_RULES, start=skip or 0, limit=top))
         verdict.check()
-        pages, count = progress.pages, progress.count
+        is_answered = self._in_verify and entities
+        if verdict.continues and not is_answered and progress.whole_pages(facts) >= self._pages_max:
+            limit = f"{self._pages_max} pages; narrow the query or raise pages_max"
+            raise _limit_error(limit, "pages_max")
         entities = entities[verdict.repeats :]
+        if not (boundaries and boundaries.is_positional):
+            return entities, following if verdict.continues else None
+        entities = boundaries.admit(entities, progress)
+        continues = verdict.continues or boundaries.needs_rereads()
+        return entities, boundaries.request() if continues else None
+
+    def _reply(
+        self,
+        request: Request,
+        entities: list[Any],
+        progress: Progress,
+        following: dict[str, Any] | None,
+        boundaries: Boundaries | None,
+        *,
+        call: CallContext,
+    ) -> Reply:
+        state = request.body
         size = state.get("bytes", 0) + len(lossless_json.dumps(entities))
-        detail = f"{pages} pages, {count} entities"
+        detail = f"{progress.pages} pages, {progress.count} entities"
         if size > BYTES_MAX and not call.takes_long_lists:
             raise _limit_error(f"{BYTES_MAX} bytes; narrow the query", "response_bytes_max")
-        if self._in_verify and (entities or not verdict.continues):
-            return _counted(count, entities, self.resource.types, detail), received
-        types = decimal_types(entities, self.resource.types)
-        if not verdict.continues:
-            return Reply(tuple(entities), detail, types=types), received
-        if pages >= self._pages_max:
-            raise _limit_error(f"{pages} pages; narrow the query or raise pages_max", "pages_max")
-        following = {
+        if self._in_verify and (entities or following is None):
+            return _counted(progress.count, entities, self.resource.types, detail)
+        reply = Reply(tuple(entities), detail, types=decimal_types(entities, self.resource.types))
+        if following is None:
+            return reply
+        options = state.get("options", {})
+        body = {
             "headers": state["headers"],
-            "next": link,
-            "options": {name: options[name] for name in (*window, "$select") if name in options},
+            "next": following["path"],
+            "options": {x: options[x] for x in ("$skip", "$top", "$select") if x in options},
             "progress": asdict(progress),
-            "pages": pages,
-            "count": count,
+            "boundaries": boundaries and boundaries.state(),
+            "pages": progress.pages,
+            "count": progress.items,
             "bytes": size,
         }
-        next_request = Request(request.target, following)
-        return Reply(tuple(entities), detail, types=types, next_request=next_request), received
+        return replace(reply, next_request=Request(request.target, body))
 
     def _first_path(self, state: dict[str, Any], version: int) -> str:
         path = self.resource.path(state, version)

@@ -43,6 +43,7 @@ from molecule.definition.process import (
 from molecule.definition.process.checks import (
     batch_obstacles,
     bookmark_checks,
+    change_lists,
     combined_file_checks,
     event_version_checks,
     newer_event_checks,
@@ -174,6 +175,7 @@ def _with_checked_writes(definition: ProcessDefinition, findings: Findings) -> P
     if partial_writes := partial_replacements.check(definition, findings):
         definition = replace(definition, partial_writes=partial_writes)
     paged_sources.require_whole_lists(definition)
+    change_lists.check(definition, findings)
     replacement_checks.check_blocks(definition, findings)
     replacement_checks.check_targets(definition, findings)
     replacement_checks.check_records(definition, findings)

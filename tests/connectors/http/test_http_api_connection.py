@@ -15,6 +15,8 @@ async def test_each_page_has_the_query_once_and_a_step_may_replace_a_value() -> 
         server.respond([1], Link='</items?page=2&v=2&site+id=a%26b>; rel="next"')
         server.respond([2], Link='</items?page=3>; rel="next"')
         server.respond([3])
+        server.respond([1])
+        server.respond([2])
         await run(client, "http.paginate", path="/items")
         server.respond({})
         await run(client, "http.request", path="/one", query={"v": "3"})
@@ -23,6 +25,7 @@ async def test_each_page_has_the_query_once_and_a_step_may_replace_a_value() -> 
         [("site id", "a&b"), ("v", "2")],
         [("page", "2"), ("site id", "a&b"), ("v", "2")],
         [("page", "3"), ("site id", "a&b"), ("v", "2")],
+        *queries[:2],
         [("site id", "a&b"), ("v", "3")],
     ]
 

@@ -133,8 +133,9 @@ async def test_a_change_between_pages_loses_nothing(api, order, missed):
     api.items |= {4: at(4), 5: at(5)}
     api.order, api.changes_after_first_page = order, {1: soon, 4: later}
     await api.ids()
-    assert {"id": missed, "at": api.items[missed], "name": ""} not in api.outcome.values
-    assert missed in await api.ids()
+    is_delivered = {"id": missed, "at": api.items[missed], "name": ""} in api.outcome.values
+    assert is_delivered == (order == "at")
+    assert (missed in await api.ids()) != is_delivered
 
 
 async def test_a_version_number_that_changes_between_pages_loses_nothing(api):

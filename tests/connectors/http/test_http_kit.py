@@ -124,23 +124,24 @@ A, B, GET = {"id": "a"}, {"id": "b"}, http.api_request("GET", "/t")
         ),
         (
             http.Paging("page", items="data"),
-            [{"data": [A, B]}, {"data": []}],
-            ["?page=1", "?page=2"],
+            [{"data": [A, B]}, {"data": []}, {"data": [A, B]}],
+            ["?page=1", "?page=2", "?page=1"],
         ),
     ],
 )
 async def test_pagination(api, paging, pages, queries):
-    api.responses = [json(pages[0], headers={"Link": "<t?p=2>; rel=next"}), json(pages[1])]
+    api.responses = [json(pages[0], headers={"Link": "<t?p=2>; rel=next"})]
+    api.responses += map(json, pages[1:])
     assert (await api.run(make_operation(http.PagedRead, GET, paging=paging))).values == (A, B)
     assert api.paths == [f"/v1/t{query}" for query in queries]
 
 
 async def test_pagination_in_the_body(api):
-    api.responses = [json([A, B]), json([])]
+    api.responses = [json([A, B]), json([B])]
     search = http.api_request("POST", "/t", body={"a": 1})
     paging = http.Paging("offset", parameter_in="body")
     assert (await api.run(make_operation(http.PagedRead, search, paging=paging))).values == (A, B)
-    assert api.bodies == [b'{"a":1,"offset":0}', b'{"a":1,"offset":2}']
+    assert api.bodies == [b'{"a":1,"offset":0}', b'{"a":1,"offset":1}']
 
 
 @pytest.mark.parametrize(("link", "code"), [("/v2/t", "page_elsewhere"), ("t", "pages_max")])

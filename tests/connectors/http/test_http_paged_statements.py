@@ -36,7 +36,7 @@ async def test_an_offset_replaces_only_the_last_number():
         api.answer = answer
         paging = {"by": "offset", "first": 1, "parameter": "q", "parameter_after": "START"}
         assert await read(api, query={"q": statement % 1}, **paging) == ROWS
-    assert seen == [statement % start for start in (1, 3, 5, 6)]
+    assert seen == [statement % start for start in (1, 2, 3, 4, 5)]
 
 
 async def test_a_cursor_continues_after_the_last_key():

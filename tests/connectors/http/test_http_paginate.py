@@ -103,14 +103,14 @@ async def client(shelf: Shelf) -> AsyncIterator[Http]:
         (NEXT, ["/next", "/next?at=2", "/next?at=4"]),
         (CURSOR, ["/cursor?size=2", "/cursor?size=2&after=2", "/cursor?size=2&after=4"]),
         (PAGE, ["/page?page=0", "/page?page=1", "/page?page=2", "/page?page=3"]),
-        (OFFSET, [f"/page?offset={offset}" for offset in (0, 2, 4, 5)]),
+        (OFFSET, [f"/page?offset={offset}" for offset in (0, 1, 2, 3, 4)]),
         (
             OFFSET.replace("/page", "/cursor, items: list, more: cursor != null"),
-            [f"/cursor?offset={offset}" for offset in (0, 2, 4)],
+            [f"/cursor?offset={offset}" for offset in (0, 1, 2, 3)],
         ),
         (
             OFFSET.replace("/page", "/page, method: POST, parameter_in: query"),
-            [f"/page?offset={offset}" for offset in (0, 2, 4, 5)],
+            [f"/page?offset={offset}" for offset in (0, 1, 2, 3, 4)],
         ),
     ],
 )

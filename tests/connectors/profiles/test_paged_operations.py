@@ -35,7 +35,7 @@ async def test_a_total_that_is_reached_or_ignored_gives_the_items(settings, tota
 
 async def test_an_item_with_a_repeated_id_is_left_out():
     first, second = [{"n": 1}, {"n": 2}], [{"n": 3}, {"n": 3}, {"n": 4}]
-    pages = ({"hits": one} for one in (first, second, first, [], second))
+    pages = ({"hits": one} for one in (first, second, [], first, second))
     outcome, _ = await run(SEARCH, *pages, profile=with_binding("by: page, id: n"))
     assert outcome.values == [{"n": n} for n in (1, 2, 3, 4)]
 

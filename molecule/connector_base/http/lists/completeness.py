@@ -21,7 +21,6 @@ _EMPTY_PAGES_MAX: Final = 100
 _PROBES_MAX: Final = 10
 """The number of empty pages that are passed on uncertain evidence."""
 _TAIL_LENGTH: Final = 8
-_STEPS_BACK_MAX: Final = 1_000
 _NOTES_MAX: Final = 100
 _encode: Final = partial(
     orjson.dumps, default=lambda one: float(one) if isinstance(one, float) else str(one)
@@ -75,8 +74,8 @@ class Page:
     """Evidence that pages precede this one, although it was requested as the first."""
     omission: str = ""
     """How the server says that its result lacks items, as after a search that timed out."""
-    is_positional: bool = False
-    """Whether a link has selected the page by its position, so that a deletion shifts it."""
+    end: int | None = None
+    """The number of items up to the end of a page whose intended overlap was removed."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -108,8 +107,6 @@ class Verdict(NamedTuple):
     """The number of items at the start of the page that the previous page had too."""
     problem: str = ""
     """Why the list is incomplete, and what to do about it."""
-    steps_back: bool = False
-    """Whether the next request is for an earlier position, because the pages have shifted."""
 
     def check(self) -> None:
         """Raise `StepError` if the list is incomplete."""
@@ -146,7 +143,6 @@ class Progress:
     lowest_total: int | None = None
     highest_total: int | None = None
     last_total: int | None = None
-    has_total_fallen: bool = False
     has_gap: bool = False
     """Whether items followed `skipped` offsets."""
     is_end_announced: bool = False
@@ -164,13 +160,8 @@ class Progress:
     """The number of items that were kept although an earlier page had them."""
     has_equal_records: bool = False
     """Whether different records of this list can be equal."""
-    steps_back: int = 0
     rewound: int = 0
-    """The number of offsets by which the reader has stepped back."""
-    is_catching_up: bool = False
-    """Whether the reader has stepped back, and has not reached a new item yet."""
-    needs_anchor: bool = False
-    """Whether the next page must have a known item, to prove that the step back was long enough."""
+    """The number of offsets by which the items that were read have moved towards the start."""
 
     @classmethod
     def restore(cls, state: Mapping[str, Any]) -> Self:
@@ -204,17 +195,11 @@ class Progress:
         """
         digests = recent_items.digests(page.items) if page.items else []
         known = recent_items.positions(self.recent, digests) if digests else []
-        if verdict := self._realign(page, rules, is_anchored=bool(known)):
-            return verdict
-        is_repeat = not self.is_catching_up and self._is_repeat(page, rules)
+        is_repeat = page.end is None and self._is_repeat(page, rules)
         was_short = self.last_size < self.largest_size
-        if self.is_catching_up:
-            repeats = known[-1] + 1 if known else 0
-            self.is_catching_up = 0 < page.size == repeats
-        else:
-            repeats = page.size if is_repeat else page.repeats or self._overlap(page, rules)
+        repeats = page.size if is_repeat else page.repeats or self._overlap(page, rules)
         was_over = was_short or self.is_end_announced
-        self._record(page, repeats, rules)
+        self._record(page, repeats)
         if page.items:
             self._remember(page.items, digests, repeats, sum(at >= repeats for at in known))
         if is_repeat:
@@ -227,38 +212,18 @@ class Progress:
         """Return the latest page's new items. Without IDs, equal items may be different records."""
         return items
 
-    def _realign(self, page: Page, rules: Rules, *, is_anchored: bool) -> Verdict | None:
-        """Discard a page and step back if deletions may have moved unread items before it."""
-        is_adrift, self.needs_anchor = self.needs_anchor and not is_anchored, False
-        # A server that counts along with the rows states zero after the last page.
-        removed = max((self.last_total or 0) - page.total, 0) if page.total else 0
-        if self.is_catching_up and (page.total or 0) > (self.last_total or 0):
-            self.steps_back = _STEPS_BACK_MAX  # The number depends on the page.
-        if self.is_catching_up and is_anchored:
-            self.last_total = page.total or self.last_total
-            return None
-        is_count = rules.has_declared_total or removed < self.largest_size
-        can_step = (
-            (rules.is_counted or (page.is_positional and not self.is_catching_up))
-            and bool(self.recent)
-            and not self.has_equal_records
-            and self.steps_back < _STEPS_BACK_MAX
-            and removed + self.largest_size < recent_items.ITEMS_MAX
-        )
-        if not (removed and is_count and can_step and self.pages):
-            self.has_total_fallen |= is_adrift
-            return None
-        distance = removed + 1
-        if rules.is_offset:
-            self.rewound += min(distance, self.offset)
-        else:
-            pages = -(-distance // self.largest_size) if rules.is_counted else 1
-            self.pages = self.filled_pages = max(self.pages - pages, 0)
-        self.steps_back += 1
-        self.is_catching_up, self.is_end_announced = True, False
-        self.needs_anchor = bool(self.offset if rules.is_offset else self.pages)
-        self._record_total(page.total or 0)
-        return Verdict(continues=True, repeats=page.size, steps_back=True)
+    def whole_pages(self, latest: Page) -> int:
+        """Return the number of pages that count towards a limit, which overlaps must not raise."""
+        return self.pages - (latest.end is not None and self.last_size < self.largest_size)
+
+    def note_found(self, count: int) -> None:
+        """Count items that were found between the pages, after the last one."""
+        self.items += count
+        self.rewound += count
+
+    def note_repeats(self, count: int) -> None:
+        """Count items that were listed again, and left out before `advance`."""
+        self.recurrences += count if self.last_total is None else 0
 
     def _check_edges(self, page: Page, rules: Rules, *, may_have_failed: bool) -> Verdict:
         """Check that the first page is the start, and that an empty last one is no failure."""
@@ -289,7 +254,7 @@ class Progress:
     def _decide(self, page: Page, rules: Rules, *, may_probe: bool) -> Verdict:
         # Some servers cap their totals, so only an exact match shows the end.
         has_all = self.count + rules.start == self.last_total or self.count == rules.limit
-        has_removed_too = self.steps_back > 0 and self.count > (self.last_total or 0)
+        has_removed_too = self.has_total_moved and self.offset + rules.start == self.last_total
         self.is_end_announced = has_all or has_removed_too or page.is_marked_last
         if page.is_stopped or (has_all and rules.rereads and rules.is_counted and not page.more):
             return self.finish(rules)
@@ -320,7 +285,6 @@ class Progress:
         return Verdict(
             problem=self._missing_pages(rules)
             or self.shortage(self.count, rules, tolerance=change)
-            or self._shifts(rules)
             or self._recurrences(rules)
             or self._gap(rules)
         )
@@ -335,19 +299,6 @@ class Progress:
         if count + tolerance >= expected:
             return ""
         return f"the pages hold only {count:,} of {expected:,} items; {rules.total_advice}"
-
-    def _shifts(self, rules: Rules) -> str:
-        # Pages that are read to the end have as many items as the list has by then.
-        is_count = rules.has_declared_total or (
-            self.count + rules.start == self.last_total or self.steps_back % _STEPS_BACK_MAX > 0
-        )
-        if not (self.has_total_fallen and is_count):
-            return ""
-        return (
-            "items were removed while the list was read, so the later pages have shifted and may "
-            "have hidden others; read it again, page it by a cursor, or set `total: false` if that "
-            "number is no count"
-        )
 
     def _recurrences(self, rules: Rules) -> str:
         if not self.recurrences or self.has_equal_records:
@@ -370,7 +321,7 @@ class Progress:
         filled = self.filled_pages - empty
         if hidden or filled >= self.page_count or self.count == self.last_total:
             return ""
-        if self.is_filtered and (self.steps_back or not rules.deletes):
+        if self.is_filtered and (self.has_total_moved or not rules.deletes):
             return ""
         return (
             f"only {filled:,} of {self.page_count:,} pages have items; set `first: 0` if they are "
@@ -410,7 +361,8 @@ class Progress:
 
     def _overlap(self, page: Page, rules: Rules) -> int:
         """Return how many of a page's first items are certainly those of the previous page."""
-        if rules.rereads or not rules.is_counted or not self.tail or self.tail[-1] not in page.keys:
+        is_plain = rules.is_counted and not rules.rereads and page.end is None
+        if not is_plain or not self.tail or self.tail[-1] not in page.keys:
             return 0
         length = page.keys.index(self.tail[-1]) + 1
         compared = min(length, len(self.tail))
@@ -436,14 +388,12 @@ class Progress:
         stated = [one for one in (total, self.lowest_total, self.highest_total) if one is not None]
         self.lowest_total, self.highest_total, self.last_total = min(stated), max(stated), total
 
-    def _record(self, page: Page, repeats: int, rules: Rules) -> None:
+    def _record(self, page: Page, repeats: int) -> None:
         # A server that counts along with the rows states zero after the last page.
         if page.total is not None and (page.total or not self.items):
-            can_shift = rules.is_counted or page.is_positional
-            self.has_total_fallen |= can_shift and page.total < (self.last_total or 0)
             self._record_total(page.total)
         self.page_count = page.page_count or self.page_count
-        if page.size > repeats and self.pages:
+        if page.size > repeats and self.pages and page.end is None:
             is_after_short = self.last_size < max(self.largest_size, page.size)
             self.is_filtered |= self.empty_pages > 0 or is_after_short
         self.pages += 1
@@ -455,6 +405,10 @@ class Progress:
             self.notes = list({*self.notes, *page.notes})[:_NOTES_MAX]
             self.last_size, self.largest_size = page.size, max(self.largest_size, page.size)
             self.last_digest, self.tail = _digest(page.keys), list(page.keys[-_TAIL_LENGTH:])
+        if page.size and page.end is not None:  # Count the pages as if they did not overlap.
+            self.pages = self.filled_pages = -(-page.end // self.largest_size)
+            self.last_size = page.end - (self.pages - 1) * self.largest_size
+            self.rewound = self.items + self.skipped - page.end
 
 
 def fingerprints(items: Sequence[Any]) -> list[int]:

@@ -19,9 +19,9 @@ def digests(items: Sequence[Any]) -> list[str]:
     return _split(base64.b64encode(b"".join(hashes)).decode())
 
 
-def remember(recent: str, new: Sequence[str]) -> str:
+def remember(recent: str, new: Sequence[str], limit: int = ITEMS_MAX) -> str:
     """Append digests to the packed ones, and forget the oldest."""
-    return (recent + "".join(new))[-ITEMS_MAX * _WIDTH :]
+    return (recent + "".join(new))[-limit * _WIDTH :]
 
 
 def positions(recent: str, page: Sequence[str]) -> list[int]:
@@ -29,6 +29,19 @@ def positions(recent: str, page: Sequence[str]) -> list[int]:
     own = _as_numbers("".join(page))
     known = set(own).intersection(_as_numbers(recent))
     return [at for at, one in enumerate(own) if one in known]
+
+
+def indexes(recent: str, page: Sequence[str]) -> dict[int, int]:
+    """Map the index of each of a page's known digests to its index among the packed ones."""
+    found = positions(recent, page)
+    known = {one: at for at, one in enumerate(_as_numbers(recent))} if found else {}
+    own = _as_numbers("".join(page))
+    return {at: known[own[at]] for at in found}
+
+
+def length(recent: str) -> int:
+    """Return the number of packed digests."""
+    return len(recent) // _WIDTH
 
 
 def have_identifier(items: Sequence[Any]) -> bool:

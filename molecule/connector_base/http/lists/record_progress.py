@@ -42,18 +42,9 @@ class RecordProgress(Progress):
         dropped, self.dropped_at = set(self.dropped_at), []
         return [one for at, one in enumerate(items) if at not in dropped]
 
-    def add_unknown(self, items: Sequence[Any]) -> list[Any]:
-        """Count and return those of some further items that no recent page had."""
-        digests = recent_items.digests(items)
-        ids = recent_items.digests([id_of(one, self.id_field) for one in items])
-        keys = digests if self.keeps_versions else ids
-        known = set(recent_items.positions(self.recent_ids, keys))
-        new = [at for at in range(len(items)) if at not in known]
-        self.recent = recent_items.remember(self.recent, [digests[at] for at in new])
-        self.recent_ids = recent_items.remember(self.recent_ids, [keys[at] for at in new])
-        self.items += len(new)
-        self.rewound += len(new)  # They precede the offset.
-        return [items[at] for at in new]
+    def note_repeats(self, count: int) -> None:
+        """Count records that were listed again, and left out before `advance`."""
+        self.dropped += count
 
     def finish(self, rules: Rules) -> Verdict:
         """Also report the repeats that may have hidden a record, unless a total rules that out."""

@@ -11,10 +11,10 @@ from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.conversions.declared_values import DeclaredValues
 from molecule.component.data_flow import Extent
-from molecule.component.imported_api import ApiOperation, Declared
+from molecule.component.imported_api import ApiOperation, Declared, FieldUse
 from molecule.connector_base.http import empty_filters, incremental
 from molecule.connector_base.http.lists.completeness import Progress
-from molecule.connector_base.http.lists.shift_progress import ShiftProgress
+from molecule.connector_base.http.lists.record_progress import RecordProgress
 from molecule.connector_base.http.messages import HttpSender, RequestHead, with_query
 from molecule.connector_base.http.paginate import PAGING_FIELDS
 from molecule.connector_base.http.profile_records import (
@@ -32,8 +32,8 @@ from molecule.connectors.http.paginate import HttpPaginate
 from molecule.connectors.http.profiles import sql_columns
 from molecule.connectors.http.profiles.filters import StepQuery, with_list_styles
 from molecule.connectors.http.profiles.requests import operation_request, step_config
-from molecule.connectors.http.profiles.shifting_pages import ShiftingPages
 from molecule.connectors.http.profiles.step_call import StepCall
+from molecule.connectors.http.profiles.untracked_fields import UntrackedFields
 from molecule.connectors.http.sync.description import Description, Fields
 from molecule.connectors.http.sync.records import value_at, with_values
 from molecule.connectors.http.sync.settings import request_config
@@ -41,8 +41,8 @@ from molecule.expression.expression import Expression, data_error, format_value
 from molecule.expression.names import Names
 from molecule.formats.http.body_encoding import rendered_body
 from molecule.model.document import Document
-from molecule.model.effect import Effect
-from molecule.model.errors import InvalidConfig
+from molecule.model.effect import Effect, ErrorClass
+from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.naming.ids import DocumentId
 from molecule.support import sql_tokens
 
@@ -51,7 +51,7 @@ _SECONDS_MAX: Final = 10**10
 """A larger change time has a finer unit than Unix seconds."""
 
 
-class ProfileList(ShiftingPages, standard=True):
+class ProfileList(HttpPaginate, standard=True):
     """Fetches all pages of `list`, `changes` or `find`, or of a paged operation."""
 
     path_settings = None
@@ -78,6 +78,7 @@ class ProfileList(ShiftingPages, standard=True):
         if self.cursor is not None:
             self.cursor.look_back_by_default(side.duration_ms("overlap"))
         self._id_field = side.optional_text("id")
+        self._key = (self._id_field,) if self._id_field else ()
         self._fails_on_repeats = side.boolean("fail_on_repeats")
         if self._fails_on_repeats and not self._id_field:
             raise InvalidConfig("fail_on_repeats: needs `id`, the field that identifies an item")
@@ -109,6 +110,21 @@ class ProfileList(ShiftingPages, standard=True):
         self._is_cursor_utc = bool(cursor) and cursor == side.optional_text("changed")
         if self._since is not None:
             self.data_flow = replace(self.data_flow, extent=Extent.CHANGES)
+        self._declared = declared
+        self._untracked: UntrackedFields | None = None
+        self.may_miss_changes = bool(
+            (self._since or cursor) and (self._description or side.anything("untracked"))
+        )
+
+    def follow_fields(self, use: FieldUse) -> None:
+        """Compare all records if an untracked field is used. Raises `InvalidConfig` for `since`."""
+        self._untracked = UntrackedFields(self._declared, use, has_cursor=self.cursor is not None)
+        name = self._side.optional_text("fields_in") or ""
+        given = self._inputs.templates.get(name)
+        selected = given.shape if given else self._declared.defaults.get(name)
+        is_known = given is None or given.fixed
+        if is_known and (problem := self._untracked.problem(selected or None, {})):
+            raise InvalidConfig(problem)
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build the request for the first page."""
@@ -155,6 +171,7 @@ class ProfileList(ShiftingPages, standard=True):
             client = cast("HttpSender", _MissingCheck(client, self._missing_if))
         try:
             request = await self._with_typed_match(client, request, call)
+            request = await self._with_untracked(client, request, call)
             reply = await super().perform(client, request, call)
             selected = request.body.get("selected")
             names = (*(selected or ()), *(reply.values[0] if reply.values else ()))
@@ -192,6 +209,21 @@ class ProfileList(ShiftingPages, standard=True):
         find = with_list_styles(request_config(self._side, "find"), self._side)
         return Request(request.target, self._rendered(find, page, page["inputs"]))
 
+    async def _with_untracked(
+        self, client: HttpSender, request: Request, call: CallContext
+    ) -> Request:
+        """Let a cursor compare all records if it would miss the changes of a field."""
+        page, untracked = request.body, self._untracked
+        if untracked is None or "pages" in page:
+            return request
+        selected = page.get("selected")
+        described = await self._described(client, request, call, selected or untracked.use.names)
+        if problem := untracked.problem(selected, described):
+            raise StepError(problem, error_class=ErrorClass.PERMANENT, error_code="invalid")
+        if not (names := untracked.among(selected, described)):
+            return request
+        return Request(request.target, {**page, "load": page["load"] | {"untracked": names[0]}})
+
     def _has(self, record: Any, searched: Mapping[str, str]) -> bool:
         return all(
             self._fields.is_same_string(name, str(value_at(record, name) or ""), text)
@@ -226,7 +258,7 @@ class ProfileList(ShiftingPages, standard=True):
             "keeps_versions": has_changes,
             "fails_on_repeats": self._fails_on_repeats,
         }
-        return ShiftProgress.restore({**state, **own})
+        return RecordProgress.restore({**state, **own})
 
     def _changes_page(
         self, changes: Config, page: Mapping[str, Any], bound: dt.datetime

@@ -150,6 +150,7 @@ class Listing:
             names=self._side.names,
             items=ids,
             progress=progress,
+            number=progress.pages,
         )
         has_news = not state.ids.issuperset(ids)
         further = self._observe(ids)

@@ -1,0 +1,1 @@
+"""Read a list by page numbers or offsets, although it may change meanwhile."""
