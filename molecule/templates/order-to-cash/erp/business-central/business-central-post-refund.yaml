@@ -12,18 +12,20 @@ steps:
         $count(lines) = 0 ? {"kind": "refund", "name": "Refund", "quantity": 1, "net": total, "taxes": []}
         : lines.$merge([$, {"kind": kind = "product" ? "refund" : kind}])
   - {id: prepare, type: call, process: business-central-prepare-lines, into: wanted}
-  # The draft of an earlier try may have the tax that made it fail.
-  - {id: discard, type: business-central.sales_credit_memos.delete, connection: business-central, when: draft != null, record_id: "${draft}"}
   - id: save
     type: business-central.sales_credit_memos.save
     connection: business-central
     match: {externalDocumentNumber: "${ref}"}
     values: {customerId: "${customer}", currencyCode: "${currency}", creditMemoDate: "${day}", postingDate: "${day}"}
     output: {into: memo}
-  - id: add
+  - id: replace
     type: branch
     paths:
-      lines:
+      # The lines of an earlier try may have the tax that made it fail.
+      remove:
+        - {id: old, type: split, path: "[draft_lines]"}
+        - {id: remove-line, type: business-central.sales_credit_memo_lines.delete, connection: business-central, record_id: "${$}"}
+      add:
         - {id: new, type: split, path: '[wanted.lines#$at.{"memo": $$.memo.id, "sequence": 10000 * ($at + 1), "line": $}]'}
         - id: add-line
           type: business-central.sales_credit_memo_lines.save

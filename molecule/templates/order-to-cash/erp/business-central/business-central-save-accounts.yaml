@@ -39,7 +39,7 @@ steps:
           type: split
           path: >-
             [refunds[$$.booked.has_invoice or $not($$.is_cancelled)].($ref := $$.ref & " R" & id; $own := [$$.memos[externalDocumentNumber = $ref]];
-            $count($own[status != "Draft"]) = 0 ? $merge([$, {"ref": $ref, "draft": $own[0].id ?? null, "customer": $$.customer.id, "currency": $$.currency}]))]
+            $count($own[status != "Draft"]) = 0 ? $merge([$, {"ref": $ref, "draft_lines": [$own.salesCreditMemoLines.id], "customer": $$.customer.id, "currency": $$.currency}]))]
         - {id: book, type: call, process: business-central-post-refund}
       payouts:
         - {id: refund, type: split, path: "[refunds]"}
