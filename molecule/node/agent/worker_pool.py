@@ -298,10 +298,11 @@ class WorkerPool:
     def is_kill_overdue(self, slot: WorkerSlot, *, now_us: int) -> bool:
         """Return whether the supervisor has ignored requests to kill the worker for too long."""
         # Count requests as well as time, because the supervisor could not act while the machine was
-        # frozen.
+        # frozen. Nor can it kill a worker that it is still starting.
+        allowed_us = self._allowed_us + (0 if slot.ready else self._start_us)
         return (
             slot.kill_requests >= _KILL_REQUESTS_MIN
-            and now_us - slot.kill_requested_at_us > self._allowed_us
+            and now_us - slot.kill_requested_at_us > allowed_us
         )
 
 

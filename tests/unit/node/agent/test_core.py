@@ -325,6 +325,15 @@ def test_a_node_whose_supervisor_does_not_end_a_silent_worker_gives_up_its_work(
     assert "w1" in str(agent.tick(now_us=asked_us + 2 * LEASE_US + 1).fatal)
 
 
+def test_a_node_waits_for_a_supervisor_that_is_slow_to_start_a_worker() -> None:
+    agent = an_agent()
+    agent.handle_leader_message(a_run("e1"), now_us=0)
+    for second in range(31, 61):
+        out = agent.tick(now_us=second * 1_000_000)
+        assert (out.kill_workers, out.fatal) == (["w1"], None)
+    assert "w1" in str(agent.tick(now_us=61_000_001 + 2 * LEASE_US).fatal)
+
+
 def test_a_supervisor_that_was_frozen_with_its_node_is_not_taken_for_stuck() -> None:
     agent = an_agent()
     agent.handle_leader_message(a_run("e1"), now_us=0)
