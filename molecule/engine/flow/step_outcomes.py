@@ -281,7 +281,7 @@ def _dead_letter(
 ) -> None:
     """Store a failed document, or the record of which it is a part."""
     counts = node.on_error is OnError.FAIL_DOCUMENT
-    if counts and node.has_default_on_error and not run.held.has_bad_records:
+    if counts and not run.held.has_bad_records:
         run.held.has_bad_records = not bad_records.keeps_only_claims(run.process.definition)
     failure = record_names.named(run, node, document, failure)
     split = bad_records.reach_of(run.process.definition, node).split

@@ -36,7 +36,7 @@ class HeldProgress:
     keeps_letters: bool = False
     """Whether a change has become a dead letter that `diff` will not output again."""
     has_bad_records: bool = False
-    """Whether a record has failed alone by default, so progress is saved despite the failure."""
+    """Whether a record has failed alone, so progress is saved despite the failure."""
     failed_records: set[str] = field(default_factory=set)
     """The records whose parts must not continue; see `flow/failures/split_records.py`."""
 

@@ -150,3 +150,13 @@ async def test_a_failed_load_does_not_follow_a_later_one_past_its_bookmark(
         await player.play(command, 0)
         await run(player)
         assert player.targets.rows("ledger") == sorted(player.changes)
+
+
+@pytest.mark.parametrize("on_error", ["dead_letter", "fail_document"])
+async def test_a_cursor_moves_past_a_dead_letter(job, on_error):
+    async with job([READ | {"cursor": "id"}], "pay", on_error=on_error) as player:
+        await run(player, "pay")
+        await run(player)
+        assert [row[0] for row in player.targets.rows("pay")] == [1, 2, 3, 5]
+        await player.repair_all()
+        assert player.targets.rows("pay") == ROWS
