@@ -65,6 +65,7 @@ async def test_orders_agree_to_the_cent_through_a_node_kill_and_outages(tmp_path
 
         def after(model, count, fault):
             async def is_reached():
+                await asyncio.sleep(2)  # Frequent polls would slow Odoo down.
                 return await erp.call(model, "search_count", domain=[]) >= count or None
 
             async def inject():

@@ -67,7 +67,7 @@ class Template:
         load.now_ms = load.submitted_at_ms = time.time_ns() // 1_000_000
         sign_in(load, *self._profiles)
         outcome = await load.outcome()
-        assert not outcome.caught_errors or outcome.dead_letters, load.warnings
+        assert not outcome.caught_errors or outcome.dead_letters or outcome.error, load.warnings
         return [error for *_, error in outcome.dead_letters] or [*filter(None, [outcome.error])]
 
     async def run(self, process, **document):

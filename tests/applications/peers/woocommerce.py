@@ -158,6 +158,8 @@ class WooCommerce(MockPeer):
     async def handle(self, request: web.BaseRequest) -> Any:
         if basic_login(request) != ("ck_0123", "cs_4567"):
             raise _error(401, "woocommerce_rest_cannot_view")
+        if request.path.endswith("/settings/tax/woocommerce_prices_include_tax"):
+            return {"value": "no"}
         if not (route := _ROUTE.fullmatch(request.path)):
             raise _error(404, "rest_no_route")
         parent, path, record_id = route.groups()
@@ -197,7 +199,8 @@ class WooCommerce(MockPeer):
         query = request.query
         if (size := int(query.get("per_page", 10))) > 100:
             raise _error(400, "rest_invalid_param")
-        rows = [row for row in self.tables[record] if row.get("status") != "trash"]
+        is_trash = query.get("status") == "trash"
+        rows = [row for row in self.tables[record] if (row.get("status") == "trash") == is_trash]
         if record == "products" and "sku" in query:
             rows += self.tables["variations"]
         if record == "variations" and query.get("parent"):

@@ -10,7 +10,7 @@ steps:
       lines[]: >-
         ($separator := $environment.values.business_central_separator;
         [lines, {"kind": "rounding", "name": "Rounding", "quantity": 1, "net": 0, "taxes": []}].(
-        $sku := $uppercase(kind = "product" ? sku : "SHOP-" & kind); $parts := kind = "product" ? $split($sku, $separator) : [$sku];
+        $sku := $uppercase(kind = "product" ? $sku_of($) : "SHOP-" & kind); $parts := kind = "product" ? $split($sku, $separator) : [$sku];
         $groups := [$distinct(taxes.$table("taxes", $, "erp_tax"))];
         $merge([$, {"sku": $sku, "number": $parts[0], "variant": $substring($sku, $length($parts[0] & $separator)),
         "group": $require($count($groups) < 2 ? ($groups[0] ?? $environment.values.business_central_no_tax),

@@ -9,7 +9,7 @@ steps:
     type: map
     to:
       lines[]: >-
-        [lines, {"kind": "rounding", "name": "Rounding", "quantity": 1, "net": 0, "taxes": []}].$merge([$, {"sku": kind = "product" ? sku : (
+        [lines, {"kind": "rounding", "name": "Rounding", "quantity": 1, "net": 0, "taxes": []}].$merge([$, {"sku": kind = "product" ? $sku_of($) : (
         $endings := [$distinct(taxes.$table("taxes", $, "erp_tax"))];
         $require($count($endings) < 2 ? $join(["SHOP", $uppercase(kind), $endings], "-"),
         "a line has only one item; give " & $join([taxes], " and ") & " the same ending in tables/taxes.csv"))}])

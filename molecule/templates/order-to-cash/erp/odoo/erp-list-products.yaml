@@ -7,8 +7,14 @@ steps:
   - id: products
     type: odoo.products.list
     connection: odoo
-    fields: [default_code, name, lst_price, is_storable, qty_available, outgoing_qty, product_tmpl_id, product_template_attribute_value_ids]
+    fields: [default_code, name, lst_price, taxes_id, is_storable, qty_available, outgoing_qty, product_tmpl_id, product_template_attribute_value_ids]
     domain: [[active, "=", true], [sale_ok, "=", true], [default_code, "!=", false], "!", [default_code, =like, SHOP-%]]
+  - {id: pages, type: combine, size: 1000}
+  - {id: page, type: map, to: {"products[]": $}}
+  - {id: taxes, type: odoo.taxes.list, connection: odoo, domain: [[type_tax_use, "=", sale]], rows: all, output: {into: taxes}}
+  - id: net
+    type: split
+    path: 'products.($own := taxes_id; $merge([$, {"net": lst_price / $odoo_tax_factor($$.taxes[id in $own])}]))'
   - {id: families, type: aggregate, by: {id: product_tmpl_id}, list: {variants: $}}
   - id: options
     type: odoo.records.list
@@ -25,7 +31,7 @@ steps:
     to:
       sku: default_code
       name: name
-      price: $round(lst_price, 4)
+      price: $round(net, 4)
       stock: 'is_storable ? $max([0, $floor(qty_available - outgoing_qty)]) : null'
       family: '$parent.options ? {"code": "ERP-" & $parent.id, "skus": [$parent.variants.default_code]} : null'
       options[]: >-

@@ -10,6 +10,7 @@ steps:
     cursor: write_date
     domain: [[picking_type_code, "=", outgoing], [state, in, [done, cancel]], [sale_id.client_order_ref, =like, SHOP-%]]
   - {id: once, type: distinct, key: sale_id}
-  - {id: sale, type: odoo.sales_orders.get, connection: odoo, record_id: "${sale_id}", fields: [client_order_ref, delivery_status]}
-  - {id: complete, type: filter, if: delivery_status = "full"}
-  - {id: key, type: map, to: {id: '$substringAfter(client_order_ref, "SHOP-")'}}
+  - {id: sale, type: odoo.sales_orders.get, connection: odoo, record_id: "${sale_id}", fields: [client_order_ref, delivery_status], output: {into: sale}}
+  - {id: delivery, type: call, process: odoo-read-delivery, into: delivery}
+  - {id: complete, type: filter, if: delivery.complete}
+  - {id: key, type: map, to: {id: '$substringAfter(sale.client_order_ref, "SHOP-")'}}

@@ -5,8 +5,10 @@ owner: you@example.com
 trigger: {type: called}
 steps:
   - {id: key, type: map, merge: true, to: {ref: '"SHOP-" & id'}}
-  - {id: find, type: odoo.sales_orders.find, connection: odoo, match: {client_order_ref: "${ref}"}, rows: one_or_null, output: {into: sale}}
+  - {id: find, type: odoo.sales_orders.find, connection: odoo, match: {client_order_ref: "${ref}"}, fields: [partner_id, partner_invoice_id], rows: one_or_null, output: {into: sale}}
   - {id: needed, type: filter, if: sale != null or payment != null or $not(is_cancelled)}
+  - {id: taxes, type: odoo.taxes.list, connection: odoo, domain: [[type_tax_use, "=", sale], [active, "=", true]], rows: all, output: {into: erp_taxes}}
   - {id: sale, type: call, process: odoo-save-sale}
   - {id: accounts, type: call, process: odoo-save-accounts, when: payment != null}
-  - {id: result, type: map, to: {id: id, is_shipped: sale.delivery_status = "full"}}
+  - {id: delivery, type: call, process: odoo-read-delivery, into: delivery}
+  - {id: result, type: map, to: {id: id, is_shipped: delivery.complete}}

@@ -52,8 +52,8 @@ steps:
         $not($is_first) and $count(lines) > 0 ? {"ref": $ref & " correction " & $count(order.posted), "day": $substring($now(), 0, 10),
           "total": $abs(rest), "corrects": rest < 0 ? $ref, "lines": [lines.$merge([$, {"quantity": $$.rest < 0 ? -quantity : quantity}])]},
         order.refunds.{"ref": $ref & " refund " & id, "day": day, "journal": $$.journal, "total": total, "corrects": $ref,
-          "lines": $count(lines) = 0 ? [$odoo_extra("REFUND", "quantity", total)] : [lines.$merge([$odoo_line($), {"quantity": quantity,
-          "tax_ids": [taxes.{"name": $table("taxes", $, "erp_tax"), "type_tax_use": "sale"}]}])]}
+          "lines": $count(lines) = 0 ? [$odoo_extra("REFUND", "quantity", total)] :
+          [lines.$merge([$odoo_line($, [taxes.$table("taxes", $, "erp_tax")], $$.order.erp_taxes, $$.order.former), {"quantity": quantity}])]}
         ].$merge([$, $$.common]))
   - id: post
     type: branch
@@ -65,4 +65,17 @@ steps:
           batch: never
           on_error: fail
           steps: [{id: book, type: call, process: odoo-post-invoice}]
+  - id: credited
+    type: odoo.invoices.list
+    connection: odoo
+    when: $count(order.posted) > 0
+    fields: [name, ref]
+    domain: '${[["ref", "=like", order.ref & " refund %"], ["ref", "not in", [entries.ref]], ["move_type", "=", "out_refund"], ["state", "=", "posted"]]}'
+    rows: all
+    output: {into: withdrawn}
+  - id: withdrawn
+    type: raise
+    when: $count(withdrawn) > 0
+    code: REFUND_DELETED
+    message: "a refund of order ${order.id} was deleted in the shop; cancel ${$join(withdrawn.name, ' and ')} with its payment in Odoo, and then repair this order"
   - {id: order, type: map, to: {id: order.id, sale: order.sale}}

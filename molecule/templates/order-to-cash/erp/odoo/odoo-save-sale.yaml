@@ -25,34 +25,45 @@ steps:
     connection: odoo
     when: sale != null
     fields: [default_code]
-    domain: '${[["id", "in", [stored.product_id]]]}'
+    domain: '${["|", ["id", "in", [stored.product_id]], ["default_code", "in", [lines[sku != null].sku]]]}'
     rows: all
     output: {into: products}
+  # If a line's product has since been deleted or given another SKU, the line keeps the product that it was saved with.
+  - id: former
+    type: map
+    merge: true
+    to:
+      former[]: >-
+        lines[kind = "product" and (sku = null or $not(sku in $$.products.default_code))].($name := name;
+        $ids := $distinct([$$.stored[name = $name and product_uom_qty > 0].product_id]);
+        $count($ids) = 1 ? {"name": name, "sku": sku, "product": $ids[0]})
   - id: values
     type: map
     merge: true
     to:
+      # A posted invoice cannot get another customer, so its order and credit notes keep that one.
+      is_billed: $count(stored[qty_invoiced != 0]) > 0
       customer: >-
-        $merge([email ? {"email": email} : {"ref": "SHOP-GUEST"},
+        $count(stored[qty_invoiced != 0]) > 0 ? sale.partner_id : $merge([email ? {"email": email, "type": "contact"} : {"ref": "SHOP-GUEST"},
         {"or_create": {"name": email ? (billing.company ?? billing.name ?? email) : "Guest of the shop", "phone": email ? billing.phone : null}}])
       rounding: ($id := products[default_code = "SHOP-ROUNDING"].id; stored[product_id = $id].(price_unit * product_uom_qty))
       # Odoo cannot remove a line of a confirmed order, so a line that the shop has removed gets the quantity 0.
       order_lines[]: >-
-        ($wanted := lines.$merge([$odoo_line($), {"product_uom_qty": quantity,
-        "tax_ids": [taxes.{"name": $table("taxes", $, "erp_tax"), "type_tax_use": "sale"}]}]);
+        ($wanted := lines.$merge([$odoo_line($, [taxes.$table("taxes", $, "erp_tax")], $$.erp_taxes, $$.former), {"product_uom_qty": quantity}]);
         [$wanted, products[default_code != "SHOP-ROUNDING"].($id := id; $code := default_code;
-        $$.stored[product_id = $id]#$at[$at >= $count($wanted[product_id.default_code = $code])].{"product_id": $id, "product_uom_qty": 0})])
+        $$.stored[product_id = $id]#$at[$at >= $count($wanted[$type(product_id) = "number" ? product_id = $id : product_id.default_code = $code])].{"product_id": $id, "product_uom_qty": 0}),
+        note ? {"display_type": "line_note", "name": note}])
   - id: save
     type: odoo.sales_orders.save
     connection: odoo
     match: {client_order_ref: "${ref}"}
     values:
       partner_id: ${customer}
-      partner_invoice_id: ${$odoo_address(billing, "invoice", customer, states)}
-      partner_shipping_id: ${$odoo_address(shipping, "delivery", customer, states)}
+      partner_invoice_id: '${is_billed ? sale.partner_invoice_id : $odoo_address(billing, "invoice", customer, states, email)}'
+      partner_shipping_id: ${$odoo_address(shipping, "delivery", customer, states, email)}
       order_line: '${[order_lines, rounding != null ? $odoo_extra("ROUNDING", "product_uom_qty", rounding)]}'
     output: {into: saved}
-  - {id: read, type: odoo.sales_orders.get, connection: odoo, record_id: "${saved.id}", output: {into: current}}
+  - {id: read, type: odoo.sales_orders.get, connection: odoo, record_id: "${saved.id}", fields: [name, state, locked, currency_id, amount_total, date_order, commitment_date], output: {into: current}}
   - id: same-currency
     type: raise
     when: current.currency_id != money.id
@@ -71,6 +82,7 @@ steps:
     type: decision
     if: is_cancelled
     then:
+      - {id: locked, type: raise, when: current.locked and current.state != "cancel", code: ORDER_LOCKED, message: "order ${id} is cancelled in the shop, but ${current.name} is locked; unlock it, and then repair this order"}
       - {id: cancel, type: odoo.call, connection: odoo, when: current.state != "cancel", model: sale.order, method: action_cancel, arguments: {ids: ["${current.id}"]}, effect: idempotent}
     else:
       - {id: reopen, type: odoo.call, connection: odoo, when: current.state = "cancel", model: sale.order, method: action_draft, arguments: {ids: ["${current.id}"]}, effect: idempotent}

@@ -1,14 +1,13 @@
 note: Odoo needs the Sales, Inventory and Invoicing apps.
 tables:
   taxes:
-    description: The name of a sales tax that is not included in the price.
+    description: The name of a sales tax.
     example: VAT 19%
     list:
       - id: read
         type: odoo.taxes.list
         connection: odoo
         domain: [[active, "=", true], [type_tax_use, "=", sale]]
-      - {id: excluded, type: filter, if: $not(price_include)}
       - {id: entry, type: map, to: {value: name, percent: 'amount_type = "percent" ? amount : null'}}
   payment-methods:
     description: The code of the journal that receives the money.

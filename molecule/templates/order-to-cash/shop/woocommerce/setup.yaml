@@ -1,4 +1,3 @@
-note: The shop must expect prices without tax.
 tables:
   taxes:
     description: A rate's country, state, name and priority in capitals, without the empty parts, and then its percentage.

@@ -10,7 +10,16 @@ steps:
     paths:
       products: [{id: products, type: woocommerce.products.list, connection: woocommerce}]
       variations: [{id: variations, type: woocommerce.variations.list, connection: woocommerce}]
-  - {id: each, type: split, path: "[all.products, all.variations][sku != null]"}
+      trash: [{id: trashed-products, type: woocommerce.products.list, connection: woocommerce, query: {status: trash}}]
+      trashed_variations: [{id: trashed-variations, type: woocommerce.variations.list, connection: woocommerce, query: {status: trash}}]
+  - {id: pricing, type: call, process: woocommerce-read-pricing, into: pricing}
+  - id: each
+    type: split
+    path: >-
+      ($classes := $merge([all.products[type = "variable"].{$string(id): tax_class}]);
+      $live := [all.products, all.variations]; $skus := $live.sku;
+      [$live, [all.trash, all.trashed_variations][$not(sku in $skus)]][sku != null].$merge([$, {"decimals": $$.pricing.decimals, "tax_factor":
+      tax_status != "none" ? $tax_factor($$.pricing, tax_class = "parent" ? $lookup($classes, $string(parent_id)) : tax_class)}]))
   - id: offer
     type: map
     to:
@@ -18,4 +27,7 @@ steps:
       sku: sku
       parent: 'parent_id ?: null'
       price: $number(regular_price)
+      is_withdrawn: status = "trash"
+      tax_factor: tax_factor
+      decimals: decimals
       stock: 'manage_stock = true ? stock_quantity : null'

@@ -4,7 +4,9 @@ description: Read the order with this `id`, in the form that erp-save-order take
 owner: you@example.com
 trigger: {type: called}
 steps:
-  - {id: order, type: woocommerce.orders.get, connection: woocommerce, record_id: "${id}"}
+  - {id: live, type: woocommerce.orders.list, connection: woocommerce, query: {include: "${id}"}, rows: one_or_null, output: {into: order}}
+  - {id: trashed, type: woocommerce.orders.list, connection: woocommerce, when: order = null, query: {include: "${id}", status: trash}, rows: one, output: {into: order}}
+  - {id: order, type: split, path: order}
   - {id: taken, type: filter, if: $is_taken($)}
   - id: refunds
     type: woocommerce.refunds.list
@@ -22,6 +24,7 @@ steps:
       currency: currency
       total: $number(total)
       email: billing.email
+      note: customer_note
       billing: $address(billing)
       shipping: 'shipping.address_1 ? $address(shipping) : $address(billing)'
       lines[]: $lines($, tax_lines, 1)

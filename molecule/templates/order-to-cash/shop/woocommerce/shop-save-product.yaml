@@ -4,12 +4,27 @@ description: Write a product's price and stock. A product that has no `offer` ye
 owner: you@example.com
 trigger: {type: called}
 steps:
+  # The shop's search ignores case and accents, so saving a new product could overwrite another.
+  - id: similar
+    type: branch
+    when: offer = null
+    into: similar
+    paths:
+      products: [{id: similar-product, type: woocommerce.products.find, connection: woocommerce, match: {sku: "${sku}"}}]
+      variations: [{id: similar-variation, type: woocommerce.variations.find, connection: woocommerce, match: {sku: "${sku}"}}]
+  - id: spelling
+    type: raise
+    when: $count([similar.*.sku][$ != null and $ != $$.sku]) > 0
+    code: SKU_DIFFERS
+    message: "the SKU ${sku} is spelled ${[similar.*.sku][$ != null][0]} in the shop; use one spelling in both applications"
+  - {id: pricing, type: call, process: woocommerce-read-pricing, when: offer = null, into: pricing}
   - id: values
     type: map
     merge: true
     to:
       values: >-
-        $merge([{"regular_price": price}, stock != null ? {"manage_stock": true, "stock_quantity": stock}])
+        $merge([{"regular_price": $shop_price(price, offer ?? {"tax_factor": $tax_factor(pricing, null), "decimals": pricing.decimals})},
+        stock != null ? {"manage_stock": true, "stock_quantity": stock}])
   - id: kind
     type: route
     paths:
@@ -64,4 +79,5 @@ steps:
         match: {sku: "${sku}"}
         values: >-
           ${($stored := parent.attributes; $merge([values, {"parent_id": parent.id,
+          "regular_price": $shop_price(price, {"tax_factor": parent.tax_status != "none" ? $tax_factor(pricing, parent.tax_class), "decimals": pricing.decimals}),
           "attributes": [options.($name := name; $merge([$, {"id": $stored[name = $name].id ?: 0}]))]}]))}
