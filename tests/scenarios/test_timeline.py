@@ -14,7 +14,7 @@ from tests.scenarios.script import parse
 from tests.unit.cluster.builders import ENVIRONMENT, Replica
 
 HERE = Path(__file__).parent
-PAGE = HERE.parents[1] / "docs" / "reference" / "timeline.md"
+PAGE = HERE.parents[1] / "docs" / "reference" / "record-tracing.md"
 NO_OWNER = (
     "accepted",
     "imported",

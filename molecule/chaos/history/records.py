@@ -356,7 +356,7 @@ class NodeSeen(Record):
 
 
 class TimelineRow(Value):
-    """One row of a timeline, as described in `docs/reference/timeline.md`."""
+    """One row of a timeline, as described in `docs/reference/record-tracing.md`."""
 
     index: int
     at_ms: int = 0

@@ -1,4 +1,4 @@
-/** Word the events of a timeline. `docs/reference/timeline.md` lists their kinds and facts. */
+/** Word the events of a timeline. `docs/reference/record-tracing.md` lists their kinds and facts. */
 
 import type { Schema } from "@/api/client";
 import type { Tone } from "@/ui";
