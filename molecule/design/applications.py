@@ -58,11 +58,11 @@ def describe(name: str, file: ConnectorFile) -> dict[str, Any]:
         "tested_with": about.get("tested_with"),
         **{key: list(map(str, about.get(key, ()))) for key in ("search_terms", "setup", "notes")},
         "questions": [
-            _question(key, one or {}, is_required=(one or {}).get("default") is None)
+            describe_question(key, one or {}, is_required=(one or {}).get("default") is None)
             for key, one in (connection.get("ask") or {}).items()
         ],
         "credentials": [
-            _question(key, one or {}, is_required=True)
+            describe_question(key, one or {}, is_required=True)
             | {"is_refresh_token": environment.get("refresh_token") == f"{{{key}}}"}
             for key, one in (connection.get("credentials") or {}).items()
         ],
@@ -80,7 +80,7 @@ def describe(name: str, file: ConnectorFile) -> dict[str, Any]:
                 ],
                 "settings": profile_settings.of_record(record),
                 "params": [
-                    _question(parameter, one, is_required=one["required"])
+                    describe_question(parameter, one, is_required=one["required"])
                     for parameter, one in params_of(record).items()
                 ],
             }
@@ -110,7 +110,10 @@ def step_title(file: ConnectorFile, key: str) -> str:
     return f"{binding['action'].capitalize()} {title[0].lower() + title[1:] if is_word else title}"
 
 
-def _question(name: str, declared: Mapping[str, Any], *, is_required: bool) -> dict[str, Any]:
+def describe_question(
+    name: str, declared: Mapping[str, Any], *, is_required: bool
+) -> dict[str, Any]:
+    """Return an `ApplicationQuestion`."""
     texts = {
         key: "" if declared.get(key) is None else str(declared[key])
         for key in ("description", "example", "default")

@@ -27,6 +27,7 @@ from molecule.design import (
     replay_cases,
     schedule_preview,
     site_settings,
+    templates,
     usable_connections,
 )
 from molecule.design.live import (
@@ -81,6 +82,8 @@ _SLOW: Final[_Handlers] = {
     Task.IMPORT_CONNECTOR: imported_connectors.import_connector,
     Task.LIST_APPLICATIONS: applications.list_shipped,
     Task.ADD_APPLICATION: applications.add,
+    Task.DESCRIBE_TEMPLATE: templates.describe,
+    Task.RENDER_TEMPLATE: templates.render,
     Task.IMPORT_BOOMI: _import_boomi,
     Task.DESCRIBE_SCHEMAS: schemas.describe,
     Task.IMPORT_SCHEMA: schemas.import_schema,

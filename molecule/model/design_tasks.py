@@ -17,6 +17,8 @@ class Task(StrEnum):
     IMPORT_CONNECTOR = "import_connector"
     LIST_APPLICATIONS = "list_applications"
     ADD_APPLICATION = "add_application"
+    DESCRIBE_TEMPLATE = "describe_template"
+    RENDER_TEMPLATE = "render_template"
     IMPORT_BOOMI = "import_boomi"
     DESCRIBE_SCHEMAS = "describe_schemas"
     IMPORT_SCHEMA = "import_schema"

@@ -16,6 +16,7 @@ import {
   Radio,
   RefreshCw,
   Search,
+  ShoppingCart,
   Table2,
   UserCheck,
   Webhook,
@@ -40,6 +41,14 @@ export interface Template {
   /** Whether an application's webhook can replace the settings of the template's listener. */
   takesSender?: boolean;
 }
+
+/** A flow of several processes, which the server renders and a page of its own sets up. */
+export const ORDER_TO_CASH: Template = {
+  id: "order-to-cash",
+  title: "Shop and ERP",
+  icon: ShoppingCart,
+  summary: "Order to cash: orders, invoices, refunds, prices and stock.",
+};
 
 export const TEMPLATES: readonly Template[] = [
   {

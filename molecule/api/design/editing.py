@@ -55,6 +55,7 @@ from molecule.model.schemas.design.live_results import (
     SyncSideSample,
     TriggerSample,
 )
+from molecule.model.schemas.design.templates import RenderedTemplate, TemplateBody
 
 _BODY_LIMIT: Final = "submission_body_bytes_max"
 
@@ -144,6 +145,18 @@ def router(api: ApiContext) -> APIRouter:
         arguments = TaskArguments(environment="", options=body.model_dump(exclude={"profile"}))
         files = {"profile": body.profile.encode()} if body.profile else {}
         return await api.act(request, design.ADD_APPLICATION, "", arguments, files=files)
+
+    @serves(
+        routes,
+        design.RENDER_TEMPLATE,
+        **response_docs(RenderedTemplate),
+        openapi_extra=request_body_docs(TemplateBody),
+    )
+    async def render_template(request: Request) -> Response:
+        """Return the template's files, without profiles and connections. Nothing is stored."""
+        body = await read_body(api, request, TemplateBody)
+        arguments = TaskArguments(environment="", options=body.model_dump(mode="json"))
+        return await api.act(request, design.RENDER_TEMPLATE, "", arguments)
 
     @serves(
         routes,

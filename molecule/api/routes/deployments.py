@@ -34,8 +34,8 @@ _APPLY: Final = (
     ),
     Parameter(
         "process",
-        "Deploy only this process, with the files laid over the environment's. An environment "
-        "file is then optional, and adds to the current settings.",
+        "Deploy only this process, or several separated by commas, with the files laid over the "
+        "environment's. An environment file is then optional, and adds to the current settings.",
     ),
     Parameter("instead_of", "With `process`: the version that must be active now, or `none`."),
     Parameter(

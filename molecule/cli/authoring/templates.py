@@ -73,7 +73,8 @@ def _ask(
     prefixes = tuple(f"{part.name}." for part in parts)
     if foreign := [key for key in given if not key.startswith(prefixes)]:
         raise InvalidConfig(f"--set {foreign[0]}: start the name with {' or '.join(prefixes)}")
-    additions, values = [], {}
+    additions = []
+    values: dict[str, str] = {}
     for part, prefix in zip(parts, prefixes, strict=True):
         answers = {k.removeprefix(prefix): v for k, v in given.items() if k.startswith(prefix)}
         own = {key: answers.pop(key) for key in part.values if key in answers}

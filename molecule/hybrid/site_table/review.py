@@ -31,7 +31,7 @@ from molecule.node.actions.deployments.deploy import Deployer
 from molecule.node.actions.resources import credentials
 from molecule.node.moves import missing_values, site_holds
 from molecule.node.operation_handlers import ActionCall
-from molecule.node.tenants.single_process_deployment import SettingsChange
+from molecule.node.tenants.named_processes import SettingsChange
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 
@@ -193,7 +193,7 @@ class Review:
         environment, tree = self.call.name, {"sites": self.edit.overrides(self.columns)}
         files = {f"environments/{environment}.yaml": settings_tree.to_file(environment, tree)}
         return files, SettingsChange(
-            process="",
+            processes=(),
             settings_digest=self.base,
             deployed=self.deployed,
             changes_settings=True,
@@ -207,7 +207,7 @@ class Review:
         if self.edit.problems or not self.edit.settings:
             return await self.view(applied=False)
         files, change = self._change()
-        plan = await planner.plan(self.call.actor, self.call.name, files, single=change)
+        plan = await planner.plan(self.call.actor, self.call.name, files, named=change)
         self.edit.warnings += plan["warnings"] + _shared_grants(plan)
         if plan["needs_approval"] and remainder:
             self.edit.warnings.append(_send_again(remainder))
@@ -240,7 +240,7 @@ class Review:
                 files,
                 within_s=call.within_s,
                 reason=call.reason,
-                single=change,
+                named=change,
             )
         except ApprovalRequired as pending:
             if not remainder:

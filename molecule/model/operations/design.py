@@ -33,6 +33,7 @@ from molecule.model.schemas.design.live_results import (
     TriggerSample,
 )
 from molecule.model.schemas.design.run_models import ExecutionTestCase
+from molecule.model.schemas.design.templates import TemplateChoices
 
 DESIGN: Final = "process.design"
 """The permission to lint, evaluate and run text that is not deployed."""
@@ -115,6 +116,20 @@ LIST_APPLICATIONS = ReadOperation(
         returns=Applications,
     ),
 )
+DESCRIBE_TEMPLATE = ReadOperation(
+    "describe_template",
+    needs_worker=True,
+    permission=SIGNED_IN,
+    redact=False,
+    runs=Local.EDITING,
+    route=Route(
+        "GET /templates/order-to-cash",
+        "List the template's shops and ERPs, with their questions and their table columns.",
+        name="describe_template",
+        tag="design",
+        returns=TemplateChoices,
+    ),
+)
 INFER_SHAPES_ROUTE = CustomRoute("POST /lint/shapes")
 LINT = _task(
     "lint",
@@ -128,6 +143,7 @@ PREVIEW_SCHEDULE = _task("preview_schedule", route=CustomRoute("POST /schedules/
 LIST_IMPORTED = _task("list_imported", route=CustomRoute("POST /connectors/operations"))
 IMPORT_CONNECTOR = _task("import_connector", route=CustomRoute("POST /connectors/import"))
 ADD_APPLICATION = _task("add_application", route=CustomRoute("POST /connectors/add"))
+RENDER_TEMPLATE = _task("render_template", route=CustomRoute("POST /templates/order-to-cash"))
 IMPORT_BOOMI = _task("import_boomi", route=CustomRoute("POST /boomi/import"))
 DESCRIBE_SCHEMAS = _task("describe_schemas", route=CustomRoute("POST /schemas/describe"))
 IMPORT_SCHEMA = _task("import_schema", route=CustomRoute("POST /schemas/import"))

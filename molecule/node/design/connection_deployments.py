@@ -42,8 +42,8 @@ from molecule.node.operation_handlers import ActionCall, View, handles_action, h
 from molecule.node.queries.deployed.deployed_files import DeployedFiles
 from molecule.node.queries.deployed.source_files import SourceQueries
 from molecule.node.queries.deployed.version_cache import VersionCache
-from molecule.node.tenants import single_process_deployment
-from molecule.node.tenants.single_process_deployment import SettingsChange
+from molecule.node.tenants import named_processes
+from molecule.node.tenants.named_processes import SettingsChange
 
 
 class ConnectionFileQueries:
@@ -97,7 +97,7 @@ class ConnectionDeployer:
     @handles_action(DEPLOY_CONNECTION)
     async def _handle_deploy(self, call: ActionCall[DeployArguments]) -> View:
         environment, _, name = call.name.partition("/")
-        single_process_deployment.check_environment_name(self._state(), environment)
+        named_processes.check_environment_name(self._state(), environment)
         path = _connection_path(call.files, environment, name)
         merge = self._deployer.start_merge(call.actor, environment, call.arguments)
         change = await self._start(call)
@@ -128,7 +128,7 @@ class ConnectionDeployer:
                 f"{path} is part of deployed processes, so it can change only with them: set the "
                 f"fields under connections.{name} in the environment file instead"
             )
-        built = await self._deployer.build(environment, call.files, single=change)
+        built = await self._deployer.build(environment, call.files, named=change)
         for package in packages:  # Their copies of the file may differ.
             fit = (await self._sources.describe(package, built.environment_settings))["fit"]
             if fit["findings"]:
@@ -155,7 +155,7 @@ class ConnectionDeployer:
         environment, _, name = call.name.partition("/")
         version_permissions.require_connections(call.actor, environment, [name])
         return SettingsChange(
-            process="",
+            processes=(),
             settings_digest=settings_digest(self._state(), environment),
             deployed=await self._deployed.under(call.actor, environment, call.files),
             changes_settings=True,
@@ -205,7 +205,7 @@ class ConnectionDeployer:
             call.files,
             within_s=call.within_s,
             reason=call.reason,
-            single=change,
+            named=change,
             merge=merge,
         )
         await call.wait_until_visible()

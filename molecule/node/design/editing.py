@@ -39,6 +39,7 @@ class EditingActions:
     @handles_action(design.LIST_IMPORTED, catch_up=CatchUp.SKIP)
     @handles_action(design.IMPORT_CONNECTOR, catch_up=CatchUp.SKIP)
     @handles_action(design.ADD_APPLICATION, catch_up=CatchUp.SKIP)
+    @handles_action(design.RENDER_TEMPLATE, catch_up=CatchUp.SKIP)
     @handles_action(design.IMPORT_BOOMI, catch_up=CatchUp.SKIP)
     @handles_action(design.DESCRIBE_SCHEMAS, catch_up=CatchUp.SKIP)
     @handles_action(design.IMPORT_SCHEMA, catch_up=CatchUp.SKIP)
@@ -60,6 +61,7 @@ class ComponentQueries:
         self._tasks, self._state = tasks, state
         self._catalog: dict[str, Any] = {}
         self._applications: dict[str, Any] = {}
+        self._template: dict[str, Any] = {}
 
     @handles_read(design.LIST_COMPONENTS)
     async def components(self, _name: str, _query: Mapping[str, str]) -> View:
@@ -81,6 +83,11 @@ class ComponentQueries:
     async def _list_applications(self, _name: str, _query: Mapping[str, str]) -> View:
         self._applications = self._applications or await self._tasks.run(Task.LIST_APPLICATIONS, {})
         return dict(self._applications)
+
+    @handles_read(design.DESCRIBE_TEMPLATE)
+    async def _describe_template(self, _name: str, _query: Mapping[str, str]) -> View:
+        self._template = self._template or await self._tasks.run(Task.DESCRIBE_TEMPLATE, {})
+        return dict(self._template)
 
     @handles_read(guidance.FIND_COMPONENTS)
     async def _find(self, name: str, query: Mapping[str, str]) -> View:

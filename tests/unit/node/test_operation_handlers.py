@@ -69,7 +69,7 @@ def test_the_actions_that_need_no_current_replica(service: GatewayService) -> No
         *("token", "admit_node", "authority", "transfer", "promote_standby"),
         *("lint", "evaluate", "preview_file", "preview_schedule", "run_draft", "test_draft"),
         *("list_imported", "import_connector", "import_boomi", "describe_schemas", "import_schema"),
-        "add_application",
+        *("add_application", "render_template"),
     }
 
 

@@ -40,7 +40,7 @@ export default function FirstSteps() {
           </div>
           <div className="row">
             <LinkButton variant="primary" icon={LayoutTemplate} href="/processes?new=1">
-              Show all {TEMPLATES.length} templates
+              Show all templates
             </LinkButton>
             <LinkButton icon={FilePlus} href="/processes?new=1">
               Start with a blank process

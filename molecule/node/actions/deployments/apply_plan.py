@@ -47,8 +47,8 @@ from molecule.node.operation_handlers import ActionCall, View, handles_action
 from molecule.node.queries.deployed.source_files import JsonObject, SourceQueries
 from molecule.node.queries.deployed.version_origin import files_of
 from molecule.node.tenants import planned_destinations, promotion_diffs
+from molecule.node.tenants.named_processes import NamedProcesses
 from molecule.node.tenants.promotion_gate import PromotionGate, Proposal
-from molecule.node.tenants.single_process_deployment import SingleProcess
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 
@@ -89,14 +89,14 @@ class ApplyPlanner:
     async def _handle_plan(self, call: ActionCall[ApplyArguments]) -> View:
         settings_only = bool(call.arguments.get("settings_only"))
         prune = bool(call.arguments.get("prune"))
-        single = await self._deployer.single_process(call)
+        named = await self._deployer.named(call)
         return await self.plan(
             call.actor,
             call.name,
             call.files,
             settings_only=settings_only,
             prune=prune,
-            single=single,
+            named=named,
             folders=call.arguments.get("folders"),
             merge=self._deployer.start_merge(call.actor, call.name, call.arguments),
         )
@@ -109,7 +109,7 @@ class ApplyPlanner:
         *,
         settings_only: bool = False,
         prune: bool = False,
-        single: SingleProcess | None = None,
+        named: NamedProcesses | None = None,
         folders: Sequence[Mapping[str, str]] | None = None,
         merge: DeploymentMerge | None = None,
     ) -> JsonObject:
@@ -124,7 +124,7 @@ class ApplyPlanner:
             files,
             settings_only=settings_only,
             prune=prune,
-            single=single,
+            named=named,
             folders=folders,
             merge=merge,
         )
@@ -155,10 +155,10 @@ class ApplyPlanner:
             }
             for built in reply.versions
         ]
-        is_edit = single is not None or merge.has_base
-        single = single if reply.versions else None  # A change of the settings has no process.
-        shows_diff = single is not None and policy.allows(
-            actor, GET_VERSION.permission, Resource(environment, single.process)
+        is_edit = named is not None or merge.has_base
+        is_one_process = named is not None and len(named.processes) == 1
+        shows_diff = is_one_process and policy.allows(
+            actor, GET_VERSION.permission, Resource(environment, reply.versions[0].process)
         )
         impact = await affected_processes.find(
             state,
@@ -179,7 +179,7 @@ class ApplyPlanner:
             != stored_connections.texts_by_name(reply.environment_settings)
             or any(process["change"] != "unchanged" for process in processes),
             **merge.view(),
-            "version_paths": sorted(files_of(reply.versions[0].package)) if single else [],
+            "version_paths": sorted(files_of(reply.versions[0].package)) if is_one_process else [],
             "merged_files": {
                 path: text
                 for path, text in merge.files.items()

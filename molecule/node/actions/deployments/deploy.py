@@ -74,12 +74,12 @@ from molecule.node.replication.proposer import GroupResult
 from molecule.node.submission.submitter import AskWorker
 from molecule.node.tenants import (
     hub_source_files,
-    single_process_deployment,
+    named_processes,
     strict_environments,
 )
 from molecule.node.tenants.binding_store import BindingChange, BindingStore
+from molecule.node.tenants.named_processes import NamedProcesses
 from molecule.node.tenants.promotion_gate import PromotionGate, Proposal
-from molecule.node.tenants.single_process_deployment import SingleProcess
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 
@@ -164,7 +164,7 @@ class Deployer:
             settings_only=bool(call.arguments.get("settings_only")),
             prune=bool(call.arguments.get("prune")),
             reason=call.reason,
-            single=await self.single_process(call),
+            named=await self.named(call),
             folders=call.arguments.get("folders"),
             refuse_drift=bool(call.arguments.get("refuse_drift")),
             merge=merge,
@@ -187,9 +187,9 @@ class Deployer:
         left_alone = deployed - {built.process for built in build.versions}
         return await self._site_checks(environment, build, left_alone)
 
-    async def single_process(self, call: ActionCall[ApplyArguments]) -> SingleProcess | None:
-        """Return the request's single process, or None if it applies a whole repository."""
-        return await single_process_deployment.of_call(call, self._state(), self.deployed_files)
+    async def named(self, call: ActionCall[ApplyArguments]) -> NamedProcesses | None:
+        """Return the request's processes, or None if it applies a whole repository."""
+        return await named_processes.of_call(call, self._state(), self.deployed_files)
 
     async def apply(
         self,
@@ -201,7 +201,7 @@ class Deployer:
         settings_only: bool = False,
         prune: bool = False,
         reason: str = "",
-        single: SingleProcess | None = None,
+        named: NamedProcesses | None = None,
         folders: hub_source_files.Versions | None = None,
         refuse_drift: bool = False,
         merge: DeploymentMerge | None = None,
@@ -216,13 +216,13 @@ class Deployer:
         """
         site_attachment_records.require_unmanaged(self._state(), actor, environment)
         merge = merge or self.start_merge(actor, environment, {"refuse_drift": refuse_drift})
-        is_edit = single is not None or merge.has_base
+        is_edit = named is not None or merge.has_base
         reply = await self.build(
             environment,
             files,
             settings_only=settings_only,
             prune=prune,
-            single=single,
+            named=named,
             folders=folders,
             merge=merge,
         )
@@ -243,7 +243,7 @@ class Deployer:
         if command_ids.is_applied(self._state(), command_id):
             wanted = await self._commands(actor, environment, reply, settings_only=settings_only)
             content = promotion_records.content_of(self._state(), environment, wanted)
-            sets_settings = not is_edit or (single is not None and single.changes_settings)
+            sets_settings = not is_edit or (named is not None and named.changes_settings)
             if pruned or content.processes or (sets_settings and content.changes_settings):
                 return _superseded_view(self._state(), environment)
         merge.require_settled()
@@ -265,16 +265,19 @@ class Deployer:
         if replaced and refuse_drift:
             raise drift.refusal(environment, replaced)
         commands = await self._commands(actor, environment, reply, settings_only=settings_only)
-        if single is not None and reply.versions:
-            activation = commands[-1].activate_version
-            activation.replaces = single.replaces(self._state(), activation.version)
-            commands = commands if single.changes_settings else commands[1:]
-        elif is_edit and single is None and reply.versions:
+        if named is not None and reply.versions:
+            named.check(self._state(), reply.versions)
+            for activation in (
+                x.activate_version for x in commands if x.HasField("activate_version")
+            ):
+                activation.replaces = named.replaces(self._state(), activation.process)
+            commands = commands if named.changes_settings else commands[1:]
+        elif is_edit and named is None and reply.versions:
             commands = commands[1:]
         self._expect_merged_versions(merge, commands)
         versions = {} if settings_only else {each.process: each.version for each in reply.versions}
         await pause_after(commands)
-        self._require_current(merge, reply, single)
+        self._require_current(merge, reply, named)
         await self._record_bases(
             merge, reply, is_edit=is_edit, settings_only=settings_only, within_s=within_s
         )
@@ -289,7 +292,7 @@ class Deployer:
             unchecked.extend(await self.sync_checks.for_build(actor, environment, reply))
             async with self._committing if merge.has_base else contextlib.nullcontext():
                 # The gate's checks may have taken seconds.
-                self._require_current(merge, reply, single)
+                self._require_current(merge, reply, named)
                 return await deploy_batches.commit(
                     self._forwarder, entries, within_s=within_s, command_id=command_id
                 )
@@ -311,7 +314,7 @@ class Deployer:
         try:
             async with process_tests.saving(merge, self.records, versions, within_s=within_s):
                 result = await self._gate.deploy(proposal, commit, within_s=within_s)
-                _require_applied(result, environment, single, settings_only=settings_only)
+                _require_applied(result, environment, named, settings_only=settings_only)
         except ApprovalRequired as pending:
             raise drift.added_to_request(pending, replaced) from None
         await pause_after(commands)
@@ -349,19 +352,19 @@ class Deployer:
         }
 
     def _require_current(
-        self, merge: DeploymentMerge, reply: w.WorkerReply, single: SingleProcess | None
+        self, merge: DeploymentMerge, reply: w.WorkerReply, named: NamedProcesses | None
     ) -> None:
         """Raise `Conflict` if the deployment would overwrite an edit made since it was built."""
         state, processes = self._state(), [built.process for built in reply.versions]
         active = filter(None, map(merge.active, processes))
-        has_edits = single is None and (
+        has_edits = named is None and (
             setting_origin.marks(state, merge.environment)
             or any(version_origin.source_of(state, each.version) == "console" for each in active)
         )
         if merge.has_base or has_edits:
             merge.require_current(processes)
-        if single is not None:
-            single.check(state, reply.versions[0].version if reply.versions else "")
+        if named is not None:
+            named.check(state, reply.versions)
 
     def _expect_merged_versions(self, merge: DeploymentMerge, commands: list[c.Command]) -> None:
         """Activate a merged version only in place of the one that it was merged with."""
@@ -414,7 +417,7 @@ class Deployer:
         *,
         settings_only: bool = False,
         prune: bool = False,
-        single: SingleProcess | None = None,
+        named: NamedProcesses | None = None,
         folders: hub_source_files.Versions | None = None,
         merge: DeploymentMerge | None = None,
     ) -> w.WorkerReply:
@@ -433,27 +436,27 @@ class Deployer:
             raise LimitExceeded(
                 limit="package_bytes_max", allowed=self._limits.package_bytes_max, asked=size
             )
-        if folders is None and single is None and not settings_only:
+        if folders is None and named is None and not settings_only:
             cluster_capacity.check_files(self._state(), self._limits, environment, files)
         if folders is None:
             reply = await (
-                self._build_merged(merge, files, single, settings_only=settings_only, prune=prune)
+                self._build_merged(merge, files, named, settings_only=settings_only, prune=prune)
                 if merge and merge.actor.kind is not ActorKind.HUB
-                else self._build_local(environment, files, single)
+                else self._build_local(environment, files, named)
             )
         else:
             reply = await hub_source_files.build(self._build_folder, environment, files, folders)
         reply.environment_settings = stored_connections.carry_over(
             await self._sources.settings(environment),
             reply.environment_settings,
-            {} if single else (merge and merge.repository) or files,
+            {} if named else (merge and merge.repository) or files,
         )
         if settings_only:
             reply = await self._with_active_versions(environment, reply)
         if merge is not None:
             repositories.keep_triggers(merge, reply)
-        if single is not None:
-            reply = single.narrow(self._state(), reply)
+        if named is not None:
+            reply = named.narrow(self._state(), reply)
         await pause_after(reply.versions)
         cluster_capacity.check_build(
             self._state(), self._limits, environment, reply.versions, prune=prune
@@ -478,13 +481,13 @@ class Deployer:
         self,
         merge: DeploymentMerge,
         files: Mapping[str, bytes],
-        single: SingleProcess | None,
+        named: NamedProcesses | None,
         *,
         settings_only: bool,
         prune: bool,
     ) -> w.WorkerReply:
-        if single is not None:
-            return await self._build_draft(merge, files, single)
+        if named is not None:
+            return await self._build_draft(merge, files, named)
         if merge.has_base and (prune or settings_only):
             raise InvalidInput(
                 "a base cannot be combined with prune or settings_only", field="base_files"
@@ -503,33 +506,32 @@ class Deployer:
         return reply
 
     async def _build_draft(
-        self, merge: DeploymentMerge, files: Mapping[str, bytes], single: SingleProcess
+        self, merge: DeploymentMerge, files: Mapping[str, bytes], named: NamedProcesses
     ) -> w.WorkerReply:
         environment, merged = merge.environment, files
-        if single.process:  # A connection's form has been merged before its own checks.
-            await process_tests.merge_edit(merge, single.process, files)
-            merged = await edits.rebase(merge, self.deployed_files, files, single.process)
+        # A connection's form names no process, and has been merged before its own checks.
+        for process in named.processes:
+            await process_tests.merge_edit(merge, process, files)
+            merged = await edits.rebase(merge, self.deployed_files, files, process)
         if merged == files:
-            return await self._build_local(environment, files, single)
+            return await self._build_local(environment, files, named)
         deployed = await self.deployed_files.under(merge.actor, environment, merged)
         try:
             with merge.validating():
                 return await self._build_local(
-                    environment, merged, replace(single, deployed=deployed)
+                    environment, merged, replace(named, deployed=deployed)
                 )
         except Conflict:
-            await self._build_local(
-                environment, files, single
-            )  # The draft's own errors come first.
+            await self._build_local(environment, files, named)  # The draft's own errors come first.
             raise
 
     async def _build_local(
-        self, environment: str, files: Mapping[str, bytes], single: SingleProcess | None
+        self, environment: str, files: Mapping[str, bytes], named: NamedProcesses | None
     ) -> w.WorkerReply:
-        if single is None:
+        if named is None:
             return await self._builds.build(environment, files)
         return await self._build_folder(
-            w.BuildPackage(environment=environment, files=dict(files), deployed=single.deployed)
+            w.BuildPackage(environment=environment, files=dict(files), deployed=named.deployed)
         )
 
     async def _build_folder(self, build: w.BuildPackage) -> w.WorkerReply:
@@ -758,7 +760,7 @@ def _superseded_view(state: ClusterState, environment: str) -> View:
 
 
 def _require_applied(
-    result: GroupResult, environment: str, single: SingleProcess | None, *, settings_only: bool
+    result: GroupResult, environment: str, named: NamedProcesses | None, *, settings_only: bool
 ) -> None:
     for outcome in result.outcomes:
         if isinstance(outcome, Rejected) and outcome.reason == "overtaken" and settings_only:
@@ -769,9 +771,8 @@ def _require_applied(
             )
         if isinstance(outcome, Rejected):
             # A concurrent apply may have taken a listener path since it was checked.
-            raise rejections.rejection_error(
-                outcome, environment=environment, process=single.process if single else "a process"
-            )
+            process = " or ".join(named.processes) if named else "a process"
+            raise rejections.rejection_error(outcome, environment=environment, process=process)
 
 
 async def check_shared_settings(

@@ -150,6 +150,28 @@ async def test_a_single_process_uses_deployed_connections_and_keeps_its_trigger(
     assert exported["connections/desk.yaml"] == FILES["connections/desk.yaml"]
 
 
+async def test_several_processes_are_deployed_together_or_not_at_all(api):
+    versions = await api.site.apply()
+    files = {f"processes/{x}.yaml": GREET.replace("process: greet", f"process: {x}") for x in "ab"}
+    body = {"files": files | {"environments/dev.yaml": "environment: dev\nvalues: {a: 1}\n"}}
+    url = "apply?environment=dev&instead_of=none&process="
+
+    await api(f"POST {url}a,b", {"files": files}, actor=user("designer", "dev", "a*"), status=403)
+    await api(f"POST {url}a,greet", {"files": files | {PATH: GREET + "# new\n"}}, status=409)
+    await api(f"POST {url}a,b", body | {"base_files": {}}, status=400)
+    await api("POST environments/dev/promotion-rule", {"approval": True})
+    pending = await api(f"POST {url}a,b", body, actor=ANNA, status=409)
+    assert (await deployments(api)).keys() == versions.keys()
+    await api(f"POST promotions/{pending['promotion']}/approve", {})
+
+    now = await deployments(api)
+    assert {name: now[name]["version"] for name in versions} == versions
+    assert (now["a"]["source"], now["b"]["source"]) == ("console", "console")
+    settings = (await api("GET environments/dev/files"))["files"]["environments/dev.yaml"]
+    assert "a: 1" in settings
+    assert "desk.dev" in settings
+
+
 async def test_a_single_process_creates_its_environment_and_obeys_its_rule(api):
     url, edited = "apply?environment=dev&process=greet", {"files": {PATH: GREET + "# new\n"}}
 

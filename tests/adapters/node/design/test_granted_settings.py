@@ -21,7 +21,7 @@ from molecule.model.errors import ApprovalRequired, InvalidInput, StepError
 from molecule.model.settings.outbound_list import RECORD_KIND, OutboundList
 from molecule.node.access.records.promotion_records import settings_digest
 from molecule.node.access.records.record_store import RecordKind
-from molecule.node.tenants.single_process_deployment import SettingsChange
+from molecule.node.tenants.named_processes import SettingsChange
 from molecule.worker.security import outbound_check
 from molecule.worker.security.credential_store import Credentials
 from tests.adapters.node.access.callers import user
@@ -80,7 +80,7 @@ async def deploy(api, actor, files):
     """Store the connection without a process, as the console does."""
     path = "connections/place.yaml"
     change = SettingsChange(
-        process="",
+        processes=(),
         settings_digest=settings_digest(api.node.state, "dev"),
         deployed=await api.site.deployed.under(actor, "dev", files),
         changes_settings=True,
@@ -88,7 +88,7 @@ async def deploy(api, actor, files):
         trigger_on=None,
         edit=partial(stored_connections.with_file, path=path, text=files[path].decode()),
     )
-    await api.site.deploy.apply(actor, "dev", files, within_s=WITHIN_S, single=change)
+    await api.site.deploy.apply(actor, "dev", files, within_s=WITHIN_S, named=change)
 
 
 async def is_refused(guard, connection, changed):

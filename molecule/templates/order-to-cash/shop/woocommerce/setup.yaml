@@ -10,7 +10,7 @@ tables:
           # The code is the one in an order's tax lines. WooCommerce capitalizes only ASCII letters.
           value: >-
             $replace($join([country, state, name ?: "TAX", $string(priority)][$ != null and $ != "0"], "-"),
-            /[a-z]+/, function($found) { $uppercase($found.match) }) & " " & $number(rate) & "%"
+            /[a-z]+/, function($found) { $uppercase($found.match) }) & " " & $format_decimal(rate, "0.####") & "%"
           label: class
           percent: $number(rate)
   payment-methods:

@@ -6,7 +6,7 @@ import { useAction, useRead } from "@/api/queries";
 import { useCaller, useCan } from "@/app/session";
 import { secretsStored, watchNewSecrets } from "@/pages/connections/form/secrets";
 import { ensureEnvironment } from "@/pages/environments/NewEnvironment";
-import { TEMPLATES } from "@/templates/catalog";
+import { ORDER_TO_CASH, TEMPLATES } from "@/templates/catalog";
 import type { Template } from "@/templates/catalog";
 import {
   Button,
@@ -37,6 +37,7 @@ const BLANK: Template = {
   icon: FilePlus,
   summary: "Start with a manual trigger, and add your own steps.",
 };
+const OFFERED = [BLANK, ...TEMPLATES, ORDER_TO_CASH];
 
 interface Props {
   /** The environment to suggest. */
@@ -73,7 +74,7 @@ function NewProcessForm({ environments, ...props }: Props & { environments: stri
   const owner = useCaller().name;
   const [, navigate] = useLocation();
   const [template, setTemplate] = useState(
-    TEMPLATES.find(({ id }) => id === props.template) ?? BLANK,
+    OFFERED.find(({ id }) => id === props.template) ?? BLANK,
   );
   const [typedName, setTypedName] = useState<string>();
   const [typedKey, setTypedKey] = useState<string>();
@@ -90,13 +91,17 @@ function NewProcessForm({ environments, ...props }: Props & { environments: stri
   const [environment, process] = [chosen || typed, typedName ?? template.id];
   const subject = { environment, process, owner };
   const choices = [template.id, environment, process].join(" ");
-  const offered = useMemo(() => (template.id ? businessKeys(template.id) : undefined), [template]);
+  const isFlow = template === ORDER_TO_CASH;
+  const offered = useMemo(
+    () => (TEMPLATES.includes(template) ? businessKeys(template.id) : undefined),
+    [template],
+  );
   const key = typedKey ?? offered?.[0]?.expression ?? "";
   // Such a template has no key to offer until it knows the user's data.
-  const asksForKey = !STARTERS[template.id];
-  const isTaken = props.deployed.some(
-    (each) => each.environment === environment && each.process === process,
-  );
+  const asksForKey = !isFlow && !STARTERS[template.id];
+  const isTaken =
+    !isFlow &&
+    props.deployed.some((each) => each.environment === environment && each.process === process);
   const [isFirst] = useState(!environments.length);
   const createsDevelopment =
     isFirst &&
@@ -127,6 +132,7 @@ function NewProcessForm({ environments, ...props }: Props & { environments: stri
   });
   const proceed = useAction(async () => {
     if (createsDevelopment) await ensureEnvironment(environment);
+    if (isFlow) return navigate(`/processes/order-to-cash?${new URLSearchParams({ environment })}`);
     if (template === BLANK) return create.mutate(templateFiles(undefined, subject));
     setOpened(choices);
     setConnecting(true);
@@ -140,7 +146,7 @@ function NewProcessForm({ environments, ...props }: Props & { environments: stri
       }}
     >
       <div className={styles.templates} role="radiogroup" aria-label="Start from">
-        {[BLANK, ...TEMPLATES].map((each) => (
+        {OFFERED.map((each) => (
           <label key={each.id}>
             <each.icon size={30} aria-hidden />
             <strong>{each.title}</strong>
@@ -158,23 +164,25 @@ function NewProcessForm({ environments, ...props }: Props & { environments: stri
         ))}
       </div>
       <div className={styles.naming}>
-        <TextField
-          label="Name"
-          placeholder="sync-orders"
-          hint={NAME_RULE}
-          error={isTaken ? `${environment} already has this process. Choose another name.` : ""}
-          required
-          autoFocus
-          pattern={NAME.source.replace("9-]", "9\\-]")}
-          title={NAME_RULE}
-          value={process}
-          onChange={setTypedName}
-        />
+        {!isFlow && (
+          <TextField
+            label="Name"
+            placeholder="sync-orders"
+            hint={NAME_RULE}
+            error={isTaken ? `${environment} already has this process. Choose another name.` : ""}
+            required
+            autoFocus
+            pattern={NAME.source.replace("9-]", "9\\-]")}
+            title={NAME_RULE}
+            value={process}
+            onChange={setTypedName}
+          />
+        )}
         {asksForKey && <BusinessKeyField offered={offered} value={key} onChange={setTypedKey} />}
         {environments.length > 0 && (
           <Select
             label="Environment"
-            hint="Nothing runs there until you deploy the draft."
+            hint="Nothing runs there until you deploy."
             value={chosen}
             onChange={setChosen}
             options={[...environments, { value: "", label: "New environment…" }]}

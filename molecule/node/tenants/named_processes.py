@@ -1,7 +1,7 @@
-"""Deploy one process over an environment's current files, leaving the other processes alone."""
+"""Deploy the named processes over an environment's current files, leaving the others alone."""
 
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from typing import Final
 
@@ -24,10 +24,10 @@ _NEW_ENVIRONMENT: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.-]{0,62}")
 
 
 @dataclass(frozen=True, slots=True)
-class SingleProcess:
-    """The process to deploy, what its files are laid over, and what the caller expects."""
+class NamedProcesses:
+    """The processes to deploy, what their files are laid over, and what the caller expects."""
 
-    process: str
+    processes: tuple[str, ...]
     deployed: w.Deployed
     changes_settings: bool
     """Whether the environment is new, or the request has an environment file."""
@@ -35,85 +35,91 @@ class SingleProcess:
     instead_of: str
     trigger_on: bool | None
 
-    def check(self, state: ClusterState, built: str) -> None:
-        """Raise `Conflict` if the active version or the settings are not the expected ones."""
-        environment, active = self.deployed.environment, self._active(state)
-        version = active.version if active else deployment_commands.NOT_DEPLOYED
-        # A request that is sent again after it has succeeded finds its own version.
-        if not version.startswith(self.instead_of) and version != built:
-            now = "is not deployed"
-            if active:
-                now = f"runs version {short_version(version)}, deployed by {active.actor},"
-            raise Conflict(
-                f"{self.process} {now} in {environment}, but the request expected "
-                f"{short_version(self.instead_of)}: review the difference and deploy again",
-                active=active.version if active else "",
-            )
+    def check(self, state: ClusterState, versions: Iterable[w.BuiltVersion]) -> None:
+        """Raise `Conflict` if an active version or the settings are not the expected ones."""
+        environment = self.deployed.environment
+        for built in versions:
+            active = self._active(state, built.process)
+            version = active.version if active else deployment_commands.NOT_DEPLOYED
+            # A request that is sent again after it has succeeded finds its own version.
+            if not version.startswith(self.instead_of) and version != built.version:
+                now = "is not deployed"
+                if active:
+                    now = f"runs version {short_version(version)}, deployed by {active.actor},"
+                raise Conflict(
+                    f"{built.process} {now} in {environment}, but the request expected "
+                    f"{short_version(self.instead_of)}: review the difference and deploy again",
+                    active=active.version if active else "",
+                )
         if self.changes_settings and settings_digest(state, environment) != self.settings_digest:
             raise Conflict(f"the settings of {environment} changed in the meantime: try again")
 
-    def replaces(self, state: ClusterState, built: str) -> str:
-        """Return the condition under which the state machine activates the new version."""
-        self.check(state, built)
+    def replaces(self, state: ClusterState, process: str) -> str:
+        """Return the condition under which the state machine activates a checked version."""
         if not self.instead_of:
             return ""
-        if active := self._active(state):
+        if active := self._active(state, process):
             return active.version
         return deployment_commands.NOT_DEPLOYED
 
     def narrow(self, state: ClusterState, reply: w.WorkerReply) -> w.WorkerReply:
-        """Return a build with only this process, and with its trigger switched as wanted."""
-        built = next((each for each in reply.versions if each.process == self.process), None)
-        if built is None:
+        """Return a build with only these processes, and with their triggers switched as wanted."""
+        by_name = {each.process: each for each in reply.versions}
+        if missing := [process for process in self.processes if process not in by_name]:
             raise InvalidInput(
-                f"the files have no process {self.process} that can be deployed; a process with "
+                f"the files have no process {missing[0]} that can be deployed; a process with "
                 "the trigger `called` is deployed as part of the processes that call it",
                 field="process",
             )
-        self.check(state, built.version)
+        versions = [by_name[process] for process in self.processes]
+        self.check(state, versions)
         before = self.deployed.settings
         settings = reply.environment_settings if self.changes_settings else before
-        active, wanted = self._active(state), self.trigger_on
-        if wanted is None and active and self._switch(before) == self._switch(settings):
-            wanted = active.trigger_on
-        if wanted is not None:
-            has_trigger = built.options.has_trigger or built.options.HasField("listener")
-            built.trigger_on = wanted and has_trigger
+        for built in versions:
+            active, wanted = self._active(state, built.process), self.trigger_on
+            if wanted is None and active and _switch(before, built) == _switch(settings, built):
+                wanted = active.trigger_on
+            if wanted is not None:
+                has_trigger = built.options.has_trigger or built.options.HasField("listener")
+                built.trigger_on = wanted and has_trigger
         return w.WorkerReply(
-            versions=[built], environment_settings=settings, warnings=reply.warnings
+            versions=versions, environment_settings=settings, warnings=reply.warnings
         )
 
-    def _switch(self, settings: bytes) -> object:
-        return orjson.loads(settings)["triggers"].get(self.process)
-
-    def _active(self, state: ClusterState) -> Deployment | None:
-        deployment = state.deployments.get((self.deployed.environment, ProcessName(self.process)))
+    def _active(self, state: ClusterState, process: str) -> Deployment | None:
+        deployment = state.deployments.get((self.deployed.environment, ProcessName(process)))
         return None if deployment is None or deployment.is_deleted else deployment
 
 
+def _switch(settings: bytes, built: w.BuiltVersion) -> object:
+    return orjson.loads(settings)["triggers"].get(built.process)
+
+
 @dataclass(frozen=True, slots=True)
-class SettingsChange(SingleProcess):
+class SettingsChange(NamedProcesses):
     """A deployment of no process. `edit` turns the built settings into those to store."""
 
     edit: Callable[[bytes], bytes]
 
     def narrow(self, state: ClusterState, reply: w.WorkerReply) -> w.WorkerReply:
-        self.check(state, "")
+        self.check(state, ())
         return w.WorkerReply(environment_settings=self.edit(reply.environment_settings))
 
 
 async def of_call(
     call: ActionCall[ApplyArguments], state: ClusterState, deployed_files: DeployedFiles
-) -> SingleProcess | None:
-    """Return the request's single process, or None if it applies a whole repository."""
+) -> NamedProcesses | None:
+    """Return the request's processes, or None if it applies a whole repository."""
     environment, fields = call.name, call.arguments
     _check_request(state, environment, fields)
-    if not (process := fields.get("process")):
+    if not fields.get("process"):
         return None
-    policy.require(call.actor, call.operation.permission, Resource(environment, process))
+    processes = tuple(dict.fromkeys(fields["process"].split(",")))
+    for process in processes:
+        policy.require(call.actor, call.operation.permission, Resource(environment, process))
     digest = settings_digest(state, environment)
-    return SingleProcess(
-        process,
+    return NamedProcesses(
+        processes,
         await deployed_files.under(call.actor, environment, call.files),
         changes_settings=not digest or f"environments/{environment}.yaml" in call.files,
         settings_digest=digest,
@@ -130,6 +136,8 @@ def _check_request(state: ClusterState, environment: str, fields: ApplyArguments
         raise InvalidInput(
             "process cannot be combined with prune or settings_only", field="process"
         )
+    elif "," in fields["process"] and fields.keys() & {"base_version", "base_files"}:
+        raise InvalidInput("a base belongs to one process, so name only that one", field="process")
     else:
         check_environment_name(state, environment)
 
