@@ -14,7 +14,7 @@ from molecule.model.errors import InvalidConfig, InvalidInput
 
 def describe(_task: TaskInput) -> dict[str, Any]:
     """Return a `TemplateChoices`."""
-    parts = {
+    parts: dict[str, Any] = {
         role: [_part(order_to_cash.part(role, name)) for name in order_to_cash.names(role)]
         for role in ROLES
     }
