@@ -449,7 +449,9 @@ class BasePaginate(CoreCapabilities, NormalizesRequests):
         boundaries: Boundaries,
     ) -> Reply:
         """Read a page again, and return the records that have moved between two pages."""
-        request, items, headers = self._encoded(_request_for(page)), [], {}
+        request = self._encoded(_request_for(page))
+        items: list[Any] = []
+        headers: Mapping[str, str] = {}
         try:
             response = await self._fetch_page(client, request, call)
         except StepError as error:

@@ -201,13 +201,16 @@ class Boundaries:
         digest = digest_of(self.known.names(items))
         is_same_page = self.latest and digest == self.latest[2] and len(items) > 1
         is_resized = not self.size_name or len(items) <= self.size
-        if self.start and not self.is_overlap_proven and (is_same_page or not is_resized):
-            return self._stop_overlaps()  # The server rounds the offset, or ignores the size.
-        if not items and _has_more(page, window.start):
-            return self._stop_overlaps()  # The server hides these items.
-        if (new := overlaps.new_items(window, items, self.known)) is None:
-            self.is_positional = True
-            return self._step_back(overlaps)
+        # A server may round the offset, ignore the size, or hide all items of a page.
+        is_ignored = self.start and not self.is_overlap_proven and (is_same_page or not is_resized)
+        is_unsupported = is_ignored or (not items and _has_more(page, window.start))
+        if is_unsupported or (new := overlaps.new_items(window, items, self.known)) is None:
+            self.is_positional = True  # The link of a page that is not used says nothing.
+            if is_unsupported:
+                self._stop_overlaps()
+            else:
+                self._step_back(overlaps)
+            return None
         if not self.latest:
             overlaps.furthest_item = overlaps.last_item
         elif not former.is_searching:
