@@ -54,6 +54,8 @@ records:
   products:
     title: Products
     list: /products?status=any&orderby=id&order=asc&per_page=100
+    # Each read draws other `related_ids`, which would make an unchanged product look changed.
+    items: "[$.$sift(function($value, $name) { $name != 'related_ids' })]"
     item: /products/${id}
     changes:
       query: {dates_are_gmt: true, modified_after: "${$substring(since, 0, 19)}"}

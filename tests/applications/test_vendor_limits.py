@@ -184,3 +184,13 @@ async def test_an_impossible_update_is_refused_at_deployment(add, name, record, 
     step = profile.step(f"{record}.update", record_id="1", values={field: "${new}"})
     with pytest.raises(AssertionError, match=problem):
         profile.load([step])
+
+
+async def test_a_woocommerce_product_is_unchanged_although_its_related_products_vary(add):
+    profile, peer = await add("woocommerce")
+    peer.tables["products"].clear()
+    product = peer.insert("products", {"sku": "POT", "related_ids": [3, 4]})
+    cursor = Cursor(profile, "products.list", cursor="date_modified_gmt")
+    assert [one["sku"] for one in await cursor.read()] == ["POT"]
+    product["related_ids"] = [5, 3]
+    assert await cursor.read() == []
