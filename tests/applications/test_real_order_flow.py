@@ -164,3 +164,11 @@ async def test_late_changes_follow_or_name_the_remedy(trading):
     sales = await odoo.search("sale.order", "state partner_id")
     assert [one["state"] for one in sales] == ["sale", "cancel", "sale", "sale"]
     assert len({one["partner_id"] for one in sales}) == 1
+
+    # The order's own handler gets the failure of an invoice, so a repair reads the order again.
+    (bank,) = await odoo.search("account.journal", "id", ["code", "=", "BNK1"])
+    await odoo.call("account.journal", "write", ids=[bank["id"]], vals={"code": "BANK"})
+    unpaid = await shop.place(1)
+    (error,) = await template.errors_of("take-orders")
+    assert "BNK1" in error
+    assert template.dead_letters == [{"id": unpaid["id"]}]

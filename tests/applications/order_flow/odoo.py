@@ -39,10 +39,8 @@ class Database(RealOdoo):
         await self.server.call("stock.picking", "button_validate", ids=[delivery["id"]])
 
     async def state(self):
-        models = ("sale.order.line", "account.move", "account.payment", "res.partner")
-        # The mapping writes the dates of a cancelled order each time that it takes the order.
-        sales = await self.server.search("sale.order", "write_date", ["state", "!=", "cancel"])
-        return [sales, *[await self.server.search(model, "write_date") for model in models]]
+        models = ("sale.order", "sale.order.line", "account.move", "account.payment", "res.partner")
+        return [await self.server.search(model, "write_date") for model in models]
 
     async def books(self, number):
         search, ref, books = self.server.search, f"SHOP-{number}", Books()

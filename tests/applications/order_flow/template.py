@@ -68,6 +68,7 @@ class Template:
         sign_in(load, *self._profiles)
         outcome = await load.outcome()
         assert not outcome.caught_errors or outcome.dead_letters or outcome.error, load.warnings
+        self.dead_letters = [document.value for document, *_ in outcome.dead_letters]
         return [error for *_, error in outcome.dead_letters] or [*filter(None, [outcome.error])]
 
     async def run(self, process, **document):

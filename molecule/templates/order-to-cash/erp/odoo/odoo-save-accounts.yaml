@@ -63,8 +63,7 @@ steps:
         - id: in-order
           type: foreach
           batch: never
-          on_error: fail
-          steps: [{id: book, type: call, process: odoo-post-invoice}]
+          steps: [{id: book, type: call, process: odoo-post-invoice, on_error: fail}]
   - id: credited
     type: odoo.invoices.list
     connection: odoo

@@ -92,7 +92,7 @@ steps:
   - id: dates
     type: odoo.sales_orders.update
     connection: odoo
-    when: current.state != "sale" or current.date_order != placed or current.commitment_date = null
+    when: (current.state != "sale" and $not(is_cancelled)) or current.date_order != placed or current.commitment_date = null
     record_id: ${current.id}
     values: {date_order: "${placed}", commitment_date: "${current.commitment_date ?? placed}"}
     effect: idempotent
