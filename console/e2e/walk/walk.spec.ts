@@ -10,6 +10,7 @@ const EXPECTED = [
   /409 .* prod has a promotion rule that a draft has not met/,
   /409 .*drain no other node is accepting work/,
   /409 .*acknowledge .* is no longer active/,
+  /409 .*rewind the trigger of load-prices is disabled/,
   /409 .* would leave the cluster without an admin/,
 ];
 /** A report needs a lost node, which `failover.spec.ts` covers. */
