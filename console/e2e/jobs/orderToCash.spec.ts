@@ -14,8 +14,8 @@ const rate = (id: number, country: string, name: string, percent: string) => ({
   ...{ id, country, name, rate: percent },
   ...{ state: "", priority: 1, class: "standard" },
 });
-const tax = (id: number, name: string, amount: number, price_include = false) => ({
-  ...{ id, name, amount, price_include },
+const tax = (id: number, name: string, amount: number) => ({
+  ...{ id, name, amount },
   amount_type: "percent",
 });
 const LISTS: Record<string, object[]> = {
@@ -30,9 +30,8 @@ const LISTS: Record<string, object[]> = {
   ],
   "/json/2/account.tax/search_read": [
     tax(1, "VAT 19%", 19),
-    tax(2, "VAT 19% included", 19, true),
-    tax(3, "Food, 7%", 7),
-    tax(4, "Books 7%", 7),
+    tax(2, "Food, 7%", 7),
+    tax(3, "Books 7%", 7),
   ],
   "/json/2/account.journal/search_read": [
     { id: 1, code: "BNK1", name: "Bank" },
