@@ -83,9 +83,9 @@ async def test_a_wrong_setting_fails(api, fields, problem):
 @pytest.mark.parametrize("by", ["page", "offset"])
 async def test_a_server_that_stops_serving_is_noticed(api, by):
     api.cap = 30
-    with pytest.raises(StepError, match="only 3[07] of 50"):
+    with pytest.raises(StepError, match=r"only 3[07] of 50"):
         await read(api, by=by, total="total")
-    with pytest.raises(StepError, match="only 3[07] of 50"):
+    with pytest.raises(StepError, match=r"only 3[07] of 50"):
         await read(api, by=by, more="has_more")
     api.rows = rows(5_000)
     with pytest.raises(StepError, match=r"after 30 items .* is empty"):
