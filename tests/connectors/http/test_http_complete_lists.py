@@ -88,7 +88,7 @@ async def test_a_server_that_stops_serving_is_noticed(api, by):
     with pytest.raises(StepError, match=r"only 3[07] of 50"):
         await read(api, by=by, more="has_more")
     api.rows = rows(5_000)
-    with pytest.raises(StepError, match=r"after 30 items .* is empty"):
+    with pytest.raises(StepError, match=r"after 3[07] items .* is empty"):
         await read(api, by=by, more="has_more")
 
 

@@ -328,8 +328,8 @@ class Player(Commands):
             await self.node.bulk("repair", {"execution": name}, dismiss=True)
 
     def _names_record(self, text):
-        has_dedup_key = re.match(r"version \d+:", text)
-        return has_dedup_key or any(str(id_) in text for id_ in self.source.ids)
+        has_dedup_key_or_file = re.match(r"(version \d+|file \d+\.jsonl):", text)
+        return has_dedup_key_or_file or any(str(id_) in text for id_ in self.source.ids)
 
     def _unapproved(self):
         """Return the records that are rejected, or still lack their decision."""

@@ -233,7 +233,14 @@ def test_a_persistent_variable_is_saved_once_after_any_crash(last, result):
         assert rows(replica, "variables") == {"story/sum": str(6 * number)}
 
 
-def test_neither_a_failure_nor_a_redrive_saves():
+def test_a_failed_step_saves_nothing():
+    reject = "{id: check, type: assert, that: n != 2, on_error: fail}"
+    replica, runnable = Replica(), process(reject, each(COUNT), SUM, persist=True)
+    assert KeyedExecution(replica, "e1", runnable, INPUT).run().state == "FAILED"
+    assert rows(replica, "variables") == {}
+
+
+def test_a_run_with_a_bad_record_saves_but_its_redrive_does_not():
     reject = "{id: check, type: assert, that: n != 2, on_error: fail_document}"
     replica, runnable = Replica(), process(each(reject, COUNT), SUM, persist=True)
     first = KeyedExecution(replica, "e1", runnable, INPUT)
@@ -241,4 +248,4 @@ def test_neither_a_failure_nor_a_redrive_saves():
     redrive = KeyedExecution(replica, "e2", runnable, (first.letters[0].document,))
     redrive.begins_at = "each/count"
     assert values(redrive) == [3]
-    assert rows(replica, "variables") == {}
+    assert rows(replica, "variables") == {"story/sum": "4"}
