@@ -4,10 +4,10 @@ from collections.abc import Mapping
 from datetime import date
 from typing import Any
 
-from molecule.definition.authoring import order_to_cash
-from molecule.definition.authoring.order_to_cash import ROLES, Part
 from molecule.definition.imported import file_writer
+from molecule.design import order_to_cash
 from molecule.design.applications import describe_question
+from molecule.design.order_to_cash import ROLES, Part
 from molecule.design.task_input import TaskInput
 from molecule.model.errors import InvalidConfig, InvalidInput
 

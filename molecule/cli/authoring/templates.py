@@ -14,8 +14,8 @@ from cyclopts import Parameter
 from molecule.cli.authoring.connectors import add
 from molecule.cli.authoring.scaffold import NewFolder, refuse_existing, write_new_files
 from molecule.cli.client.failures import ExitCode, Failure
-from molecule.definition.authoring import order_to_cash
-from molecule.definition.authoring.order_to_cash import Part
+from molecule.design import order_to_cash
+from molecule.design.order_to_cash import Part
 from molecule.model.errors import InvalidConfig
 
 _ENVIRONMENT: Final = "dev"

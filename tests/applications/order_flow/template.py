@@ -9,7 +9,7 @@ from decimal import ROUND_HALF_UP, Decimal
 import yaml
 
 from molecule.definition import package
-from molecule.definition.authoring import order_to_cash
+from molecule.design import order_to_cash
 from tests.applications.added_profile import AddedProfile, sign_in
 from tests.fakes.load_history import LoadHistory
 from tests.unit.rehearsal.case_runner import REGISTRY

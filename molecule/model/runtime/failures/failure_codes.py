@@ -306,6 +306,10 @@ EXPLANATIONS: Final[Mapping[str, tuple[str, str]]] = {
         ),
     ),
     "rate": ("the connection's rate limit is exhausted", "wait, or raise the rate limit"),
+    "rate_limited": (
+        "a further request of a step got no permit from the connection's rate limit in time",
+        "raise the step's `timeout`, or the rate limit",
+    ),
     "connection_failed": (
         "the HTTP server could not be reached, or it closed the connection",
         _RETRY,

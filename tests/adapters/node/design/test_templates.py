@@ -4,11 +4,11 @@ import pytest
 import yaml
 
 from molecule.config import Limits
-from molecule.definition.authoring import order_to_cash
 from molecule.definition.authoring.lint import lint
 from molecule.definition.imported import catalog
 from molecule.definition.resources.lookup_tables import read_table
 from molecule.definition.syntax.findings import Findings
+from molecule.design import order_to_cash
 from molecule.model.schemas.design.templates import TemplateChoices
 from tests.unit.rehearsal.case_runner import REGISTRY
 

@@ -9,9 +9,9 @@ import yaml
 from molecule.cli.authoring.templates import copy_template
 from molecule.cli.client.failures import Failure
 from molecule.config import Limits
-from molecule.definition.authoring import order_to_cash
 from molecule.definition.authoring.lint import lint
 from molecule.definition.imported import catalog, connector_file
+from molecule.design import order_to_cash
 from tests.unit.rehearsal.case_runner import REGISTRY
 
 ANSWERS = (

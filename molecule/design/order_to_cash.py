@@ -18,7 +18,7 @@ from molecule.model.errors import InvalidConfig
 type Role = Literal["shop", "erp"]
 
 ROLES: Final[tuple[Role, ...]] = ("shop", "erp")
-_ROOT: Final = Path(__file__).parents[2] / "templates" / "order-to-cash"
+_ROOT: Final = Path(__file__).parents[1] / "templates" / "order-to-cash"
 _FLOW: Final = _ROOT / "flow"
 _SETUP: Final = "setup.yaml"
 _OWNER: Final = "you@example.com"
