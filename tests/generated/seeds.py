@@ -2,13 +2,13 @@
 
 import asyncio
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from tests.generated import cases, comparison, replays, shrinking, unmodelled
 from tests.generated.operator import histories, plans
 from tests.generated.operator.records import drawing, player
 
-KINDS = ("processes", "unmodelled", "histories", "records", "extensions", "replays")
+KINDS = ("processes", "unmodelled", "histories", "defaults", "records", "extensions", "replays")
 
 
 @dataclass(frozen=True)
@@ -24,8 +24,9 @@ class Failure:
 
 def failure_of(kind, seed, without=()):
     """Return None if the seed passes, or else its `Failure`."""
-    if kind == "histories":
+    if kind in ("histories", "defaults"):
         plan = plans.generate(seed)
+        plan = replace(plan, on_error="") if kind == "defaults" else plan
         problem = asyncio.run(histories.check(plan))
         return problem and Failure(lambda: asyncio.run(histories.report(plan, problem)), problem)
     if kind in ("records", "extensions"):

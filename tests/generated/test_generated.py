@@ -54,6 +54,7 @@ def test_the_model_uses_no_product_code():
         pytest.param("extensions", 7, 3, marks=pytest.mark.slow),
         pytest.param("extensions", 40, 25, marks=pytest.mark.slow),
         *(pytest.param("histories", first, 20, marks=pytest.mark.slow) for first in (0, 20, 40)),
+        pytest.param("defaults", 335, 10, marks=pytest.mark.slow),
     ],
 )
 def test_seeds_agree(kind, first, count):

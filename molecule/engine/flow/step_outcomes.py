@@ -281,9 +281,7 @@ def _dead_letter(
 ) -> None:
     """Store a failed document, or the record of which it is a part."""
     counts = node.on_error is OnError.FAIL_DOCUMENT
-    # With an explicit `fail_document`, a `diff` keeps its baseline and outputs its changes again.
-    has_diff = (one.capabilities.compares_baseline for one in run.process.definition.all_steps())
-    if counts and not run.held.has_bad_records and (node.has_default_on_error or not any(has_diff)):
+    if counts and not run.held.has_bad_records:
         run.held.has_bad_records = not bad_records.keeps_only_claims(run.process.definition)
     failure = record_names.named(run, node, document, failure)
     split = bad_records.reach_of(run.process.definition, node).split

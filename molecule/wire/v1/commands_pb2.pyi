@@ -5898,7 +5898,7 @@ class Redrive(_message.Message):
     """The input was edited. It is stored alongside the original document."""
     reason: _builtins.str
     unless_superseded: _builtins.bool
-    """Reject it if a rerun or retry has taken over the dead letter's input."""
+    """No repeat is allowed. Before rules version 13, any rerun of the input rejects it."""
     @_builtins.property
     def letter(self) -> Global___LetterRef: ...
     def __init__(

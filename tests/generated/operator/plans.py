@@ -135,6 +135,7 @@ class Plan:
     source: str
     writes: tuple
     on_error: str = "fail"
+    """Empty for the product's default."""
     block: str = ""
     clear: str = "step"
     batch_rows: int = 1000
@@ -160,11 +161,11 @@ class Plan:
     def process(self, revision):
         steps = [_CLEARS[self.clear]] if "stock" in self.writes else []
         steps += _SOURCES[self.source] + _SHAPING[self.shaping]
+        settings = {"on_error": self.on_error} if self.on_error else {}
+        settings |= {"retry": {"max": 0}, "timeout": "60s"}
         for name in self.writes:
             own = [
-                step | {"on_error": self.on_error, "retry": {"max": 0}, "timeout": "60s"}
-                if "connection" in step
-                else step
+                step | settings if "connection" in step else step
                 for step in WRITES.get(name) or [ARCHIVES[self.archive]]
             ]
             if self.block and name in ("mirror", "pay", "ledger", "archive"):

@@ -36,6 +36,7 @@ ONLY_TRACKED: Final = 1
 """A `rerun_failed_before_ms` that no failure precedes. A repeat still gets a repair's result."""
 REDRIVE_KEY_PREFIX: Final = "deadletter/"
 _FINAL_CANCEL_RULES: Final = 13
+_PLANNED_REDRIVES_RULES: Final = 13
 
 
 def as_rerun(state: ClusterState, command: wire.SubmitExecution) -> wire.SubmitExecution:
@@ -84,10 +85,7 @@ def successor_outcome(
 
 
 def superseded_by(state: ClusterState, origin: str, execution: str) -> str:
-    """Return the rerun or retry that took over the event after `execution`, or an empty string.
-
-    That execution has processed the documents of the earlier dead letters, or left its own.
-    """
+    """Return the rerun or retry that took over the event after `execution`, or an empty string."""
     ended = stored_keys.find(state, origin)
     successor = ended.successor if ended is not None and ended.rerun != RESUMED else ""
     # Execution ids sort by their time of creation.
@@ -95,8 +93,12 @@ def superseded_by(state: ClusterState, origin: str, execution: str) -> str:
 
 
 def check_redrive(state: ClusterState, command: wire.SubmitExecution) -> Rejected | None:
-    """Reject a redrive whose document a rerun has taken over since the redrive was prepared."""
-    if not command.redrive.unless_superseded:
+    """Reject a redrive after any rerun of its event, under the rules before version 13.
+
+    Saved progress can keep a dead letter's row out of a rerun, which only the repair planner sees.
+    `repairs.check` rejects a redrive whose plan has missed a rerun.
+    """
+    if state.rules_version >= _PLANNED_REDRIVES_RULES or not command.redrive.unless_superseded:
         return None
     successor = superseded_by(state, command.origin, command.redrive.letter.execution)
     return Rejected("letter_superseded", {"execution": successor}) if successor else None

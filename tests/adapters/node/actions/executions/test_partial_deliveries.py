@@ -152,11 +152,44 @@ async def test_a_failed_load_does_not_follow_a_later_one_past_its_bookmark(
         assert player.targets.rows("ledger") == sorted(player.changes)
 
 
-@pytest.mark.parametrize("on_error", ["dead_letter", "fail_document"])
-async def test_a_cursor_moves_past_a_dead_letter(job, on_error):
-    async with job([READ | {"cursor": "id"}], "pay", on_error=on_error) as player:
-        await run(player, "pay")
+@pytest.mark.parametrize("on_error", ["", "dead_letter", "fail_document"])
+@pytest.mark.parametrize(
+    ("read", "write"),
+    [([READ | {"cursor": "id"}], "pay"), (DIFF, "ledger")],
+    ids=["cursor", "diff"],
+)
+async def test_progress_moves_past_a_dead_letter(job, read, write, on_error):
+    async with job(read, write, on_error=on_error) as player:
+        await run(player, write)
         await run(player)
-        assert [row[0] for row in player.targets.rows("pay")] == [1, 2, 3, 5]
+        assert [row[0] for row in player.targets.rows(write)] == [1, 2, 3, 5]
         await player.repair_all()
-        assert player.targets.rows("pay") == ROWS
+        assert player.targets.rows(write) == ROWS
+
+
+@pytest.mark.parametrize("on_error", ["", "fail_document"])
+@pytest.mark.parametrize("write", ["mirror", "ledger"])
+@pytest.mark.parametrize("is_put_back", [False, True], ids=["retry", "put back"])
+async def test_a_dead_letter_is_repaired_after_its_file_has_run_again(on_error, write, is_put_back):
+    plan = Plan("watched exports", (write,), on_error)
+    async with player_of(plan) as player:
+        node, folder, process = player.node, player.targets.folder, plan.process(2)
+        process["steps"][:2] = DIFF[1:]
+        await node.apply(player.targets.files(process))
+        player.targets.refuse(write, [4])
+        await player.change([])
+        player.targets.refuse()
+        node.node.at_ms += 10
+        if is_put_back:
+            (folder / "failed/001.jsonl").rename(folder / "001.jsonl")
+            await node.poll()
+        else:
+            await player.retry(0)
+        await node.settle()
+        assert [one["state"] for one in (await node.read("executions"))["items"]] == [
+            "COMPLETED",
+            "FAILED",
+        ]
+        await player.repair_all()
+        assert [row[0] for row in player.targets.rows(write)] == [0, 1, 2, 3, 4, 9]
+        assert not await open_letters(player)

@@ -3,6 +3,7 @@
 import pytest
 
 from molecule.cluster.rules.executions.event_reruns import superseded_by
+from molecule.cluster.state.cluster_state import RULES_VERSION
 from molecule.cluster.state.command_outcome import Rejected
 from molecule.model.effect import COMPENSATION_PREFIX
 from molecule.wire.v1 import commands_pb2 as wire
@@ -32,8 +33,8 @@ def finish(replica: Replica, name: str, state: str, *, once: str = "", **fields)
     replica.end(name, token, state, **fields)
 
 
-def failed_file(**options) -> Replica:
-    replica = Replica()
+def failed_file(rules: int = RULES_VERSION, **options) -> Replica:
+    replica = Replica(rules=rules)
     deliver(replica, "e1")
     finish(replica, "e1", "FAILED", **options)
     return replica
@@ -110,9 +111,23 @@ def test_a_rerun_supersedes_only_earlier_executions(state: str, once: str) -> No
     ]
 
 
-@pytest.mark.parametrize("repeat", [False, True])
-def test_a_redrive_that_a_rerun_overtakes_is_rejected_unless_it_may_repeat(repeat: bool) -> None:
+@pytest.mark.parametrize("has_seen_rerun", [False, True])
+def test_a_redrive_is_rejected_only_if_its_plan_has_missed_a_rerun(has_seen_rerun: bool) -> None:
     replica = failed_file()
+    before = replica.state.index
+    deliver(replica, "e2")
+    seen = replica.state.index if has_seen_rerun else before
+    letter = wire.LetterRef(id="1.0", execution="e1", seen_index=seen)
+    redrive = wire.Redrive(letter=letter, unless_superseded=True)
+    repair = wire.Repair(execution="e1", seen_index=seen)
+    outcome = replica.submit("e3", origin="e1", begins_at="pay", redrive=redrive, repair=repair)
+    assert (outcome == Rejected("repair_outdated")) is not has_seen_rerun
+    assert ("e3" in replica.state.executions) is has_seen_rerun
+
+
+@pytest.mark.parametrize("repeat", [False, True])
+def test_earlier_rules_reject_a_redrive_after_any_rerun_unless_it_may_repeat(repeat: bool) -> None:
+    replica = failed_file(rules=12)
     letter = wire.LetterRef(id="1.0", execution="e1", seen_index=replica.state.index)
     redrive = wire.Redrive(letter=letter, unless_superseded=not repeat)
     deliver(replica, "e2")
