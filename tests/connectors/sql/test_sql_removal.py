@@ -78,7 +78,7 @@ async def test_a_view_hides_no_foreign_key(db, way):
     await db.run("CREATE VIEW v AS SELECT * FROM t")
     load = db.load(f"{way}, table: v", NEW)
     assert (await load.outcome()).error == ""
-    assert ("would add them twice" in load.warnings) is (way == RELOAD)
+    assert "warning" not in load.warnings
     await assert_stored(db)
     assert await notes(db) == [1, 2]
 
@@ -99,19 +99,30 @@ async def test_a_foreign_key_that_the_user_cannot_see(db, way):
     assert (await load.outcome()).error == ""
     await assert_stored(db, swapped)
     assert await notes(db) == [1, 2]
-    assert ("would add them twice" in load.warnings) is (way in (DEFAULT, RELOAD))
+    assert "warning" not in load.warnings
 
 
 @only("mariadb")
-async def test_a_user_who_sees_the_whole_database_gets_no_warning(db):
+async def test_rows_without_their_key_never_cascade_to_hidden_tables_by_default(db):
+    await db.run("ALTER TABLE t MODIFY id int AUTO_INCREMENT")
+    await add_notes(db)
     ((name,),) = await db.run("SELECT database()")
-    await db.run(f"CREATE USER whole IDENTIFIED BY '{mariadb_server.PASSWORD}'")
-    await db.run(f"GRANT ALL ON {name}.* TO whole")
-    db.settings = db.settings.replace("tester@", "whole@")
-    for way in (DEFAULT, RELOAD):
-        load = db.load(f"{way}, table: t", NEW)
-        assert ((await load.outcome()).error, "twice" in load.warnings) == ("", False)
-        await assert_stored(db)
+    await db.run(f"CREATE USER loader IDENTIFIED BY '{mariadb_server.PASSWORD}'")
+    await db.run("GRANT SELECT, INSERT, DELETE ON t TO loader")
+    db.settings, given = db.settings.replace("tester@", "loader@"), [{"n": 7}]
+    for way in (DEFAULT, REPLACE):
+        assert "cannot see; set `table_rules: trust`" in await replace(db, way, given)
+    assert (await db.ids(), await notes(db)) == ([1, 2, 3], [1, 2])
+
+    await db.run("CREATE ROLE reader")
+    await db.run(f"GRANT SELECT ON {name}.* TO reader")
+    await db.run("GRANT reader TO loader")
+    await db.run(f"SET DEFAULT ROLE reader {'TO' if mariadb_server.IS_MYSQL else 'FOR'} loader")
+    assert "refers to it" in await replace(db, DEFAULT, given)
+    assert (await db.ids(), await notes(db)) == ([1, 2, 3], [1, 2])
+    await db.run("DELETE FROM notes")
+    assert await replace(db, DEFAULT, given) == ""
+    assert await db.run("SELECT n FROM t") == [(7,)]
 
 
 @only("postgres", "mariadb")
@@ -336,11 +347,11 @@ async def test_a_refill_by_a_user_with_few_privileges(db, may_delete):
     await add_notes(db)
     db.settings = db.settings.replace("tester@", f"{user}@")
     load = refill(db)
-    assert await items_after(db, load) == [1, 2, 4]
     if may_delete:
-        assert await notes(db) == [1, 2]
+        assert await items_after(db, load) == [1, 2, 4]
     else:
-        assert "grant SELECT and DELETE" in load.warnings
+        assert "tables that the user cannot see" in (await load.outcome()).error
+    assert await notes(db) == [1, 2]
 
 
 @only("postgres", "mariadb")

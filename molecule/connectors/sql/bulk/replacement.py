@@ -85,6 +85,8 @@ class Replacement:
         # If `new_columns: ignore` left out a column of the key, other parents would match.
         scope = self.write.columns_of(where)
         removal = self._removal = await self._choose_removal(read, scope)
+        if not removal.key:
+            await refills.refuse_hidden_cascades(self._writer, self._references)
         if removal.key and self._references.undecided:
             await self._refuse_cascades(read, where)
         if removal.key and self._references.refilled:

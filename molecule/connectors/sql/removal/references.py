@@ -74,8 +74,7 @@ _POSTGRESQL: Final = """
             SELECT FROM reached JOIN pg_class c ON c.oid = id JOIN pg_policy ON polrelid = id
             WHERE relrowsecurity AND polcmd IN ('r', 'd')
                 AND (row_security_active(id) OR id <> to_regclass($1))
-        ),
-        EXISTS (SELECT FROM pg_class WHERE oid = to_regclass($1) AND relkind = 'v')
+        )
     ) AS text)
 """
 """Looks through views, and includes partitions and child tables.
@@ -109,11 +108,8 @@ _MYSQL_MAY_HIDE: Final = """
         WHERE privilege_type = 'DELETE' AND replace(grantee, '''', '') = current_user()
     )
 """
-_MYSQL_DATABASE_GRANT: Final = """
-    SELECT 1 FROM information_schema.schema_privileges
-    WHERE coalesce(%s, database()) LIKE table_schema LIMIT 1
-"""
 _DENIED: Final = frozenset({1044, 1142, 1143})
+_NO_SUCH_TABLE: Final = 1146
 
 
 class Child(NamedTuple):
@@ -159,7 +155,6 @@ class References:
     """The end of the error message for a deletion that has cascaded."""
     policy_may_keep: bool = False
     """Whether row-level security may show rows that the user cannot delete."""
-    is_view: bool = False
     is_strict: bool = False
     """Whether it is an error that a trigger or rule keeps or discards rows."""
     refilled: Sequence[ForeignKey] = ()
@@ -196,7 +191,7 @@ async def read_references(writer: TableWriter) -> References:
         # SQLite enforces no foreign keys on Molecule's connections.
         return References(may_intercept=await has_sqlite_triggers(writer))
     result = await writer.connection.exec_driver_sql(_POSTGRESQL, (quoted_name(writer.table),))
-    listed, keys, may_intercept, policy_may_keep, is_view = orjson.loads(result.scalar_one())
+    listed, keys, may_intercept, policy_may_keep = orjson.loads(result.scalar_one())
     foreign_keys = [
         ForeignKey(
             name,
@@ -208,9 +203,7 @@ async def read_references(writer: TableWriter) -> References:
         )
         for name, oid, cascades, is_own, has_rows, child in listed
     ]
-    return References(
-        foreign_keys, keys, may_intercept, policy_may_keep=policy_may_keep, is_view=is_view
-    )
+    return References(foreign_keys, keys, may_intercept, policy_may_keep=policy_may_keep)
 
 
 async def has_sqlite_triggers(writer: TableWriter) -> bool:
@@ -270,10 +263,20 @@ async def read_unlisted(writer: TableWriter, references: References) -> list[For
 
 
 async def sees_whole_database(writer: TableWriter) -> bool:
-    """Return whether a MySQL user has a privilege on the whole database of the writer's table."""
+    """Return whether a MySQL user may read the whole database of the writer's table.
+
+    Only such a user learns that a table does not exist. The catalog omits the privileges of roles.
+    """
+    from sqlalchemy import exc
+
     schema, _ = split_table_name(writer.table)
-    result = await writer.connection.exec_driver_sql(_MYSQL_DATABASE_GRANT, (schema,))
-    return bool(result.scalar())
+    names = (tables.quoted(writer.connection, one) for one in (schema, "molecule absent") if one)
+    try:
+        return await if_permitted(writer, f"SELECT 1 FROM {'.'.join(names)}") is not None  # noqa: S608 - quoted names
+    except exc.DBAPIError as failure:
+        if error_number(failure) != _NO_SUCH_TABLE:
+            raise
+        return True
 
 
 async def if_permitted(writer: TableWriter, sql: str) -> Any:

@@ -50,8 +50,6 @@ async def allow(
             protected.append(key._replace(may_act=True))
             continue
         refilled.append(key)
-    if not keeps_others:
-        await warn_of_hidden_children(writer, references, outcome.CHOICE)
     if undecided and references.keys:
         remedy = f"{references.remedy}; {outcome.CHOICE}"
         references = replace(references, remedy=remedy)
@@ -64,15 +62,16 @@ async def allow(
     )
 
 
-async def warn_of_hidden_children(writer: TableWriter, references: References, remedy: str) -> None:
-    """Warn that child rows may stay, although a writer that counts on a cascade adds them again.
+async def refuse_hidden_cascades(writer: TableWriter, references: References) -> None:
+    """Raise `StepError` if deleting all old rows could change tables that the user cannot see.
 
     Nearly every MySQL user lacks some database, but foreign keys rarely leave their own.
     """
     if references.may_be_hidden and references.keys and not await sees_whole_database(writer):
-        time_rules.warn(
-            f"warning: the user cannot see every table that may refer to {writer.table}, so their "
-            f"rows stay, and a writer that refills them would add them twice; {remedy}"
+        raise outcome.unchanged(
+            writer,
+            "deleting its rows could cascade to tables that the user cannot see; set "
+            "`table_rules: trust` if that loses nothing, or grant SELECT on the whole database",
         )
 
 
@@ -121,10 +120,6 @@ async def can_clear(writer: TableWriter, references: References) -> bool:
         return True
     for key in references.refilled:
         if await if_permitted(writer, _deletion(writer, key, "false")) is None:
-            time_rules.warn(
-                "warning: the replacement may cascade to tables that the user cannot see; to "
-                f"prevent that, grant SELECT and DELETE on {key.child.table}"
-            )
             return False
     return True
 

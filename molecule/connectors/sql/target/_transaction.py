@@ -29,7 +29,7 @@ from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.dialects.mysql.dialect import Mysql
 from molecule.connectors.sql.dialects.postgresql.dialect import Postgresql
 from molecule.connectors.sql.dialects.sqlite.dialect import Sqlite
-from molecule.connectors.sql.removal import outcome, refills, strategies
+from molecule.connectors.sql.removal import outcome, strategies
 from molecule.connectors.sql.removal.references import read_references
 from molecule.connectors.sql.removal.strategies import Removal
 from molecule.connectors.sql.schema.column_types import Guess
@@ -45,19 +45,6 @@ if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection
 
 _STATEMENT_ROWS: Final = 20_000
-
-
-async def _warn_of_kept_children(removal: Removal) -> None:
-    """Warn of child rows that a reload keeps, because another writer may expect a cascade."""
-    writer, references = removal.writer, removal.references
-    remedy = "in that case, use `sql.replace` with `table_rules: trust`"
-    await refills.warn_of_hidden_children(writer, references, remedy)
-    for key in references.foreign_keys if references.is_view else ():
-        if key.cascades and key.may_have_rows and not key.is_own:
-            time_rules.warn(
-                f"warning: the rows of {key.child.table} stay, so a writer that refills them would "
-                f"add them twice; {remedy}, and otherwise name the table instead of its view"
-            )
 
 
 @dataclass(slots=True)
@@ -201,7 +188,6 @@ class PlanTransaction:
             if not removal.key:
                 await removal.delete(None)
         if removal.key:
-            await _warn_of_kept_children(removal)
             await self._keep_only_planned(table, removal)
         sender = self._sender(self.name, table, removal.match)
         count = await self._send(sender, removal) - len(sender.rejected)
