@@ -29,9 +29,9 @@ from molecule.model.sync.links import (
     Link,
     LinkChange,
     RecordId,
-    Settled,
     State,
     Status,
+    Values,
 )
 
 INTENT_BYTES_MAX: Final = 1024 * 1024
@@ -195,9 +195,7 @@ class PagedLinkStore:
         lines = await self._lines(record, side, ids)
         return [layout.decode_link(line) if line else None for line in lines]
 
-    async def settled(
-        self, record: str, side: int, ids: Sequence[RecordId]
-    ) -> list[Settled | None]:
+    async def settled(self, record: str, side: int, ids: Sequence[RecordId]) -> list[Values | None]:
         """Return `Link.settled` for each ID, or None if it has no link."""
         return [layout.decode_settled(line, side) for line in await self._lines(record, side, ids)]
 

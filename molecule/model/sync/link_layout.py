@@ -202,7 +202,7 @@ def decode_link(line: bytes) -> links.Link:
     return link
 
 
-def decode_settled(line: bytes, side: int) -> links.Settled | None:
+def decode_settled(line: bytes, side: int) -> links.Values | None:
     """Return `decode_link(line).settled(side)`, without building the link."""
     if not line.startswith(_AGREED):
         return None
@@ -210,7 +210,8 @@ def decode_settled(line: bytes, side: int) -> links.Settled | None:
     trail = parts[_TRAIL_AT] if len(parts) > _TRAIL_AT else None
     if parts[3] is not None or None in parts[1] or (trail and trail[_DOUBT:] and trail[_DOUBT]):
         return None
-    return parts[2][side], Trail.decode(trail) if trail and trail[0][side] is not None else None
+    agreed: links.Values = parts[2][side]
+    return agreed
 
 
 def _lost_values(stored: list[list[Any]]) -> tuple[links.LostValue, ...]:

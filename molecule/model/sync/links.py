@@ -127,10 +127,6 @@ class Attention(NamedTuple):
     waiting_since_ms: int = 0
 
 
-type Settled = tuple[Values, Trail | None]
-"""A side's agreed values, and the link's trail if that has a stamp for the side."""
-
-
 @dataclass(slots=True)
 class Link:
     """The IDs of one record on both sides, and each side's values when they last agreed.
@@ -189,12 +185,11 @@ class Link:
         """Whether both copies are gone, so that the link only waits for one to come back."""
         return self.state is State.DELETED and self.trail is not None and bool(self.trail.ended)
 
-    def settled(self, side: int) -> Settled | None:
-        """Return what a poll needs of a link that has no open question, or None for any other."""
+    def settled(self, side: int) -> Values | None:
+        """Return a side's agreed values, or None if the link has an open question."""
         if self.state is not State.AGREED or self.attention or self.doubt or not self.is_paired:
             return None
-        has_stamp = self.trail is not None and self.trail.stamps[side] is not None
-        return self.agreed[side], self.trail if has_stamp else None
+        return self.agreed[side]
 
     def names_record(self, side: int) -> bool:
         """Return whether a child may refer to this link's ID on a side."""
@@ -299,9 +294,7 @@ class LinkStore(Protocol):
         """Return the link of each ID."""
         ...
 
-    async def settled(
-        self, record: str, side: int, ids: Sequence[RecordId]
-    ) -> list[Settled | None]:
+    async def settled(self, record: str, side: int, ids: Sequence[RecordId]) -> list[Values | None]:
         """Return `Link.settled` for each ID, or None if it has no link."""
         ...
 

@@ -5,7 +5,7 @@ from collections import Counter, defaultdict
 from collections.abc import AsyncIterator, Mapping, Sequence
 
 from molecule.model.sync.history import Entry, Retention, Selection, Span
-from molecule.model.sync.links import SIDES, Link, LinkChange, RecordId, Settled, State, Status
+from molecule.model.sync.links import SIDES, Link, LinkChange, RecordId, State, Status, Values
 
 
 class MemoryLinkStore:
@@ -22,9 +22,7 @@ class MemoryLinkStore:
         """Return the link of each ID."""
         return [self._links[record].get((side, str(one))) for one in ids]
 
-    async def settled(
-        self, record: str, side: int, ids: Sequence[RecordId]
-    ) -> list[Settled | None]:
+    async def settled(self, record: str, side: int, ids: Sequence[RecordId]) -> list[Values | None]:
         """Return `Link.settled` for each ID, or None if it has no link."""
         links = await self.links(record, side, ids)
         return [None if one is None else one.settled(side) for one in links]

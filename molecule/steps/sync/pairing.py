@@ -201,14 +201,12 @@ class Pairing:
             return records
         settled = await self.store.settled(self.rules.name, side, [one.id for one in records])
         others = []
-        for record, one in zip(records, settled, strict=True):
-            if one is None or (
-                (shown := self.shown_by(side, record)) != one[0]
-                and _differs_as_stored(shown, one[0])
+        for record, agreed in zip(records, settled, strict=True):
+            if agreed is None or (
+                (shown := self.shown_by(side, record)) != agreed
+                and _differs_as_stored(shown, agreed)
             ):
                 others.append(record)
-            elif one[1] is not None:
-                self.suspicions.note_unchanged(one[1], side)
         return others
 
 

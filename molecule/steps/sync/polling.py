@@ -198,8 +198,6 @@ class Poller:
                     signs.observe(link, record)
                     if link.is_paired and link.state not in _NOT_QUEUED:
                         self.reconciler.remember(side, record)
-                else:
-                    pairing.suspicions.note_unchanged(link.trail, side)
             linked += len(records) - len(new)
             await self._queue(changed, State.CHANGED, has_new_values=True)
             removed = await pairing.links(side, list(dict.fromkeys(page.removed)))

@@ -13,7 +13,7 @@ from molecule.model.sync.links import (
     WriteKind,
 )
 from molecule.steps.sync.answering import Answered, answer_each, answer_one, skip_unapplied
-from molecule.steps.sync.contradictions import comebacks, new_copies, run_start, weak_signs
+from molecule.steps.sync.contradictions import comebacks, new_copies, run_start
 from molecule.steps.sync.contradictions.suspicions import Suspicions
 from molecule.steps.sync.cycles import break_cycles
 from molecule.steps.sync.pairing import Pairing, is_outage
@@ -88,8 +88,6 @@ class SyncRun:
         """Synchronize the records that an event has named, and any parents that they lack."""
         poller, ids = self._poller(record), list({str(one): one for one in ids}.values())
         pairing = poller.pairing
-        for one in self._pollers.values() if not depth else ():
-            await weak_signs.recall_writes(one.pairing, side)
         # A parent's deletion may cascade, so it waits for the poll that judges its children.
         await poller.check(side, ids, may_delete=not self._children(record))
         if pairing.rules.references and depth < _PARENT_DEPTH_MAX:

@@ -3,7 +3,6 @@
 Each of them can also be an ordinary edit, so holding it would stop a sync that is right.
 """
 
-import heapq
 from collections import Counter
 from dataclasses import dataclass, field
 from enum import Enum
@@ -14,12 +13,11 @@ from molecule.model.sync.trails import Trail
 
 _IDS_SHOWN_MAX: Final = 5
 _PENDING_MAX: Final = 10_000
-_STAMPS_MAX: Final = 1_000
 _FORMER_STATES_MIN: Final = 3
 
 
 class Sign(Enum):
-    """The reason why a change may not be a user's edit. Links store the numbers."""
+    """The reason why a change may not be a user's edit. Links store the numbers; 7 is reserved."""
 
     WRITE_REVERTED = 1
     FORMER_VALUES = 2
@@ -28,7 +26,6 @@ class Sign(Enum):
     NEW_ID = 4
     NEW_MATCH = 5
     AFTER_LOST_RESPONSE = 6
-    SAME_TRANSACTION = 7
     COPY_WITH_NEW_MATCH = 8
 
 
@@ -36,7 +33,6 @@ _RESTORED: Final = "it may have been restored from a backup"
 _UNRELATED: Final = "but with other contents, so the two may be unrelated"
 _REUSED: Final = "so it may have given the ID to a different record"
 _EFFECT: Final = "so that write may have changed them"
-_TRIGGER: Final = "so a trigger may have changed them"
 _ACCEPT: Final = "if this is usual, set `restores: accept`"
 _DATED: Final = "if this is usual, declare its `changed`, or set `restores: accept`"
 _OWNER: Final = "if the {side} computes the field, set `owner: {side}`"
@@ -53,7 +49,6 @@ _TEXTS: Final = {
         f"showed other values after an interrupted write, {_EFFECT}",
         _OWNER,
     ),
-    Sign.SAME_TRANSACTION: (f"changed values during a write to another record, {_TRIGGER}", _OWNER),
     Sign.COPY_WITH_NEW_MATCH: (
         "has deleted a record whose copy had a new match value, so the two may be unrelated",
         _ACCEPT,
@@ -71,23 +66,9 @@ def with_sign(trail: Trail | None, side: int, sign: Sign) -> Trail:
 class Suspicions:
     """The signs of one run. A side is always the one from which the change comes."""
 
-    _stamps: tuple[list[float], list[float]] = field(default_factory=lambda: ([], []))
     _pending: dict[tuple[str, int, str], Sign] = field(default_factory=dict)
     _updates: Counter[int] = field(default_factory=Counter)
     _copied: dict[tuple[str, int, Sign], list[RecordId]] = field(default_factory=dict)
-
-    def note_unchanged(self, trail: Trail | None, side: int) -> None:
-        """Keep the change time of a listed record that the sync may have written last."""
-        if trail is None or not isinstance(stamp := trail.stamps[side], float):
-            return
-        # Unrelated changes often share a whole second, but only a transaction shares a fraction.
-        if stamp % 1 and (trail.overwritten or (trail.created and trail.created[0] == side)):
-            stamps = self._stamps[side]
-            (heapq.heappush if len(stamps) < _STAMPS_MAX else heapq.heappushpop)(stamps, stamp)
-
-    def is_time_of_write(self, side: int, stamp: float | None) -> bool:
-        """Return whether one of the sync's latest writes has exactly this change time."""
-        return stamp in self._stamps[side]
 
     def suspect(self, record: str, side: int, link: Link, sign: Sign) -> None:
         """Note a sign, which counts once the change is copied."""

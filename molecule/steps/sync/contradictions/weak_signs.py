@@ -2,16 +2,14 @@
 
 * A restore: records return to overwritten values, or three or more from one period vanish.
 * A reused ID: a match value changes with other fields, or appears under a new ID with another name.
-* A side effect: other values change during an unanswered write, or at the instant of a write to
-  another record.
+* A side effect: other values change during an unanswered write.
 """
 
 from collections.abc import Sequence
 from typing import Final
 
 from molecule.component.sync.values import is_empty
-from molecule.model.sync.history import Selection
-from molecule.model.sync.links import SIDES, Intent, RecordId, WriteKind
+from molecule.model.sync.links import SIDES, Intent, WriteKind
 from molecule.model.sync.trails import Trail
 from molecule.steps.sync.children.entries import with_lines
 from molecule.steps.sync.contradictions.former_values import regression, stamp_of
@@ -23,8 +21,6 @@ from molecule.steps.sync.contradictions.reused_ids import (
 from molecule.steps.sync.contradictions.suspicions import Sign, with_sign
 from molecule.steps.sync.pairing import Attempt, Pairing
 
-_LATEST_WRITES_MAX: Final = 200
-_CLOCK_TOLERANCE_S: Final = 300
 _OF_DELETIONS: Final = (Sign.CREATED_TOGETHER, Sign.COPY_WITH_NEW_MATCH)
 
 
@@ -49,27 +45,8 @@ def note_signs(pairing: Pairing, attempts: Sequence[Attempt]) -> None:
                 pairing.suspicions.suspect(pairing.rules.name, 1 - intent.side, link, sign)
 
 
-async def recall_writes(pairing: Pairing, side: int) -> None:
-    """Note the change times of the latest writes to a side, for a run that lists no records."""
-    if not (pairing.keeps_history and pairing.sides[side].change_field):
-        return
-    written_ms: dict[RecordId, int] = {}
-    remaining = _LATEST_WRITES_MAX
-    async for _, entry in pairing.store.history(pairing.rules.name, Selection()):
-        if entry.side == side and entry.ids[side] is not None:
-            written_ms.setdefault(entry.ids[side], entry.at_ms)
-        if not (remaining := remaining - 1):
-            break
-    links = await pairing.links(side, list(written_ms))
-    for link, at_ms in zip(links, written_ms.values(), strict=True):
-        stamp = link.trail.stamps[side] if link and link.trail else None
-        # A later time is that of a user's edit, whose transaction may have several events.
-        if link and stamp is not None and stamp < at_ms / 1000 + _CLOCK_TOLERANCE_S:
-            pairing.suspicions.note_unchanged(link.trail, side)
-
-
 def _kept_sign(kept: tuple[int, ...], intent: Intent) -> Sign | None:
-    if not kept or kept[0] == intent.side or intent.kind is WriteKind.CREATE:
+    if not kept or kept[1] not in Sign or kept[0] == intent.side or intent.kind is WriteKind.CREATE:
         return None
     sign = Sign(kept[1])
     return sign if (sign in _OF_DELETIONS) != (intent.kind is WriteKind.UPDATE) else None
@@ -97,21 +74,14 @@ def _sign(pairing: Pairing, attempt: Attempt, intent: Intent) -> Sign | None:
 
 
 def _of_side_effect(pairing: Pairing, attempt: Attempt, intent: Intent) -> Sign | None:
-    side, trail = 1 - intent.side, attempt.link.trail
-    earlier = attempt.stored.intent if attempt.stored else None
-    stamp = stamp_of(pairing, side, attempt.records[side])
-    if earlier is not None and earlier.side == side:
-        sign = Sign.AFTER_LOST_RESPONSE
-    elif pairing.suspicions.is_time_of_write(side, stamp) and not (
-        trail and trail.stamps[side] == stamp
-    ):
-        sign = Sign.SAME_TRANSACTION
-    else:
+    side, earlier = 1 - intent.side, attempt.stored.intent if attempt.stored else None
+    if earlier is None or earlier.side != side:
         return None
     # As after any write, a value flows if its side owns the field or has only filled it in.
     fields = with_lines(pairing.rules, *(attempt.shown[one] or {} for one in SIDES)).by_name
     replaced = (fields.get(name) for name, value in intent.before.items() if not is_empty(value))
-    return sign if any(one is None or one.owner != side for one in replaced) else None
+    is_foreign = any(one is None or one.owner != side for one in replaced)
+    return Sign.AFTER_LOST_RESPONSE if is_foreign else None
 
 
 def _of_other_state(pairing: Pairing, attempt: Attempt, side: int) -> Sign | None:

@@ -4,6 +4,7 @@ import pytest
 
 from molecule.model.sync.answers import Answer
 from molecule.model.sync.links import SOURCE, TARGET
+from molecule.model.sync.trails import Trail
 from molecule.steps.sync.contradictions.weak_signs import warnings_of
 from tests.components.steps.sync_rules.people import raising
 from tests.components.steps.sync_rules.test_restores import (
@@ -163,68 +164,44 @@ async def test_a_value_that_changed_with_an_unconfirmed_write_raises_a_warning(e
     assert contents(source) == contents(target)
 
 
-class DatedTable(Table):
-    """A write of the first record also changes the second, within its transaction."""
-
-    change_field, fraction, has_trigger = "changed", ".25", True
-
-    def record(self, key):
-        record = super().record(key)
-        time = record and f"2026-01-01T00:00:{record.version:02}{self.fraction}Z"
-        return record and record._replace(values=record.values | {"changed": time})
+class Addresses(Table):
+    """A new default address takes the flag from the others, within its transaction."""
 
     def apply(self, key, write):
         key = super().apply(key, write)
-        if key == 101 and write.current:
-            self.edit(102, phone="moved")
-            self.versions[102] -= self.has_trigger
+        for other, row in self.rows.items() if write.values.get("is_default") else ():
+            if other != key and row["is_default"]:
+                self.edit(other, is_default=False)
         return key
 
 
-@pytest.mark.parametrize(
-    ("owner", "settings", "count"),
-    [
-        (None, {}, 1),
-        (TARGET, {}, 0),
-        (None, {"has_trigger": False}, 0),
-        (None, {"fraction": ""}, 0),
-    ],
-)
-@pytest.mark.parametrize("has_cursor", [False, True])
-async def test_a_change_in_the_transaction_of_a_write_raises_a_warning(
-    owner, settings, count, has_cursor
-):
-    sync, sides = Sync(), (Table(1), DatedTable(101))
-    fields = (field("code"), field("name"), field("phone", owner=owner))
+@pytest.mark.parametrize("by_event", [False, True])
+async def test_a_trigger_s_change_of_another_record_is_an_ordinary_edit(by_event):
+    sync, sides = Sync(), (Table(1), Addresses(101))
+    fields = (field("code"), field("is_default"))
     source, target = sync.declare("people", fields, sides, is_two_way=True, **OPTIONS)
-    vars(target).update(settings, has_cursor=has_cursor)
-    for code in "AB":
-        source.add(code=code, name="Ada", phone="home")
-        target.add(code=code, name="Ada", phone="home")
+    for side in sides:
+        side.add(code="A", is_default=True)
+        side.add(code="B", is_default=False)
     await sync.poll(2)
-    source.edit(1, name="Eve")
-    lines = await warnings_of_polls(sync, 3)
-    assert ["a trigger may have changed them" in one for one in lines] == [True] * count
-    assert source.rows[2]["phone"] == "moved"
+    source.edit(2, is_default=True)
+    if by_event:
+        await sync.event(2)
+        await sync.event(101, side=TARGET)
+        assert warnings_of(sync.pairings["people"]) == []
+    else:
+        assert await warnings_of_polls(sync, 2) == []
+    assert source.column("is_default") == target.column("is_default") == [False, True]
 
 
-@pytest.mark.parametrize("has_trigger", [False, True])
-async def test_a_trigger_s_change_that_an_event_names_raises_a_warning(has_trigger):
-    sync, sides = Sync(), (Table(1), DatedTable(101))
-    sync.now_ms = 1_767_225_600_000  # The table's own date.
-    fields = (field("code"), field("name"), field("phone"))
-    source, target = sync.declare("people", fields, sides, is_two_way=True, **OPTIONS)
-    target.has_trigger = has_trigger
-    for code in "AB":
-        source.add(code=code, name="Ada", phone="home")
-        target.add(code=code, name="Ada", phone="home")
-    await sync.poll(2)
-    source.edit(1, name="Eve")
-    await sync.event(1)
-    await sync.event(102, side=TARGET)
-    lines = warnings_of(sync.pairings["people"])
-    assert ["a trigger may have changed them" in one for one in lines] == [True] * has_trigger
-    assert source.rows[2]["phone"] == "moved"
+async def test_a_stored_sign_that_is_unknown_raises_no_warning():
+    sync, source, target = await customers()
+    link = await sync.link(1)
+    link.trail = (link.trail or Trail())._replace(suspected=(TARGET, 7))
+    target.edit(101, name="Eve")
+    assert await warnings_of_polls(sync) == []
+    assert source.rows[1]["name"] == "Eve"
+    assert not ((await sync.link(1)).trail or Trail()).suspected
 
 
 async def test_a_refused_write_has_its_warning_in_the_run_that_applies_it():
