@@ -14,7 +14,7 @@ application:
     - To create a document with its lines, give a list in `salesOrderLines`, `salesInvoiceLines` or `salesCreditMemoLines`. To read the lines, name that list or `salesShipmentLines` in the step's `expand`. A sync does not include them.
     - To correct an order, find its `sales_order_lines` by `documentId`, and write single lines.
     - "`customer_payments` are the lines of a journal. Find them by `journalId`. The API cannot post a journal, so post it in Business Central."
-    - An item's `inventory` is calculated from `item_ledger_entries`, so its change time may not move with the stock. List all items to copy the stock, or list the entries with a `cursor`.
+    - An item's `inventory`, a customer's `balanceDue` and a vendor's `balance` are calculated from ledger entries, so they can change without `lastModifiedDateTime`. A sync or a `cursor` list that uses one reads and compares all records in each run, and `since` is refused. For a large catalog, follow `item_ledger_entries` instead.
     - The API has tax groups and areas, but no rates. Business Central calculates each line's tax.
     - A line's `itemId` is the `id` of a record in `items`. The item's `number` belongs in `lineObjectNumber`, and a variant's ID in `itemVariantId`.
     - Steps output null for an empty string, the date 0001-01-01 and an ID of zeros in the declared fields, and write null in that form.
@@ -71,6 +71,7 @@ records:
     entity_set: customers
     types: {paymentTermsId: Guid, creditLimit: Decimal}
     changed: lastModifiedDateTime
+    untracked: [balanceDue]
     fields:
       number: string
       lastModifiedDateTime: {type: timestamptz, read_only: true}
@@ -93,6 +94,7 @@ records:
     entity_set: vendors
     types: {paymentTermsId: Guid}
     changed: lastModifiedDateTime
+    untracked: [balance]
     fields:
       number: string
       lastModifiedDateTime: {type: timestamptz, read_only: true}
@@ -114,6 +116,7 @@ records:
     entity_set: items
     types: {unitPrice: Decimal, unitCost: Decimal, inventory: Decimal}
     changed: lastModifiedDateTime
+    untracked: [inventory]
     fields:
       number: string
       lastModifiedDateTime: {type: timestamptz, read_only: true}

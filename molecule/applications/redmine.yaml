@@ -14,6 +14,7 @@ application:
     - The list of projects includes closed projects. Archived projects and their records cannot be read.
     - Listing and writing users needs an administrator's key.
     - Only issues can be listed by their change time. A sync reads the whole list of the other record types at each poll.
+    - An issue's `spent_hours`, `total_spent_hours` and `total_estimated_hours` can change without `updated_on`. A sync or a `cursor` list that uses one reads and compares all issues in each run, and `since` is refused.
     - Redmine can answer a wrong key with its public records, so the connection confirms the key with a second request after each read.
     - "To filter issues by a custom field, add its parameter, such as `cf_1`, to `filters` under `overrides`. Redmine ignores it unless the field is set to Used as a filter."
     - "Redmine ignores a filter that does not apply, such as `subproject_id` without a `project_id` that has subprojects, or `spent_time` for a user who may not view time entries. For time entries, `from` and `to` replace `spent_on`."
@@ -49,6 +50,7 @@ records:
     title: Issues
     list: /issues.json?status_id=*&limit=100&sort=id
     changes: /issues.json?status_id=*&limit=100&sort=id&updated_on=>=${since}
+    untracked: [spent_hours, total_spent_hours, total_estimated_hours]
     item: /issues/${id}.json
     items: issues
     wrap: issue

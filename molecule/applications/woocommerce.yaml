@@ -12,6 +12,7 @@ application:
     - Amounts are decimals in the form of strings, such as "19.90". Times have no zone, and those whose names end in `_gmt` are in UTC. The profile adds a `Z` to the times that it declares, except in webhooks.
     - WooCommerce stores names with HTML escapes. Steps and syncs get the plain text of the declared fields, but a webhook has `&amp;`.
     - A variation is no record of `products`. To sync the prices or the stock of a whole catalog by SKU, sync both `products` and `variations`, each with `create:` set to false.
+    - A coupon's `usage_count` and `used_by` change without `date_modified_gmt`. A sync or a `cursor` list that uses one reads and compares all coupons in each run, and `since` is refused.
     - "`stock_quantity` is stored only while `manage_stock` is true."
     - WooCommerce refuses an empty string as `billing.email`, although it reads an empty address that way. Leave the field out if it is empty.
     - An order holds its own payment and delivery. `date_paid_gmt` and `transaction_id` show the payment, and the status `completed` means that the order was shipped.
@@ -308,6 +309,7 @@ records:
     changes:
       query: {dates_are_gmt: true, modified_after: "${$substring(since, 0, 19)}"}
     changed: date_modified_gmt
+    untracked: [usage_count, used_by]
     find: {fields: [code], query: {code: "${match.code}"}}
     delete: {query: {force: true}}
     fields:

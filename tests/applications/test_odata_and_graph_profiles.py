@@ -3,8 +3,10 @@
 import pytest
 
 from tests.applications.added_profile import AddedProfile, peer_class
-from tests.applications.checks import RecordChecks
+from tests.applications.checks import ProfileSync, RecordChecks
+from tests.applications.described_checks import database
 from tests.applications.peers.microsoft_365 import SITE
+from tests.applications.test_vendor_limits import Cursor
 
 pytestmark = pytest.mark.slow
 CENTRAL = pytest.mark.parametrize("name", ["business-central"])
@@ -51,6 +53,52 @@ async def test_a_sync_decides_again_after_a_409(profile, monkeypatch, tmp_path):
     monkeypatch.setattr(peer, "api", edit_before_the_first_write)
     await RecordChecks(profile, "customers").check_sync(monkeypatch, tmp_path)
     assert [(row["city"], row["website"]) for row in edited] == [("Oslo", "example.com")]
+
+
+def old_items(profile):
+    """Return two items, of which the first is older than any overlap."""
+    items = [profile.peer.insert("items", {"number": one, "inventory": 7}) for one in "AB"]
+    for day, item in enumerate(items, 1):
+        item["lastModifiedDateTime"] = f"2020-01-0{day}T00:00:00Z"
+    return items
+
+
+@CENTRAL
+@pytest.mark.parametrize(("select", "changes"), [([], [6]), (["id", "lastModifiedDateTime"], [])])
+async def test_a_cursor_follows_the_stock_if_it_reads_it(profile, select, changes):
+    pot, _ = old_items(profile)
+    cursor = Cursor(profile, "items.list", cursor="lastModifiedDateTime", select=select)
+    assert len(await cursor.read()) == 2
+    pot["inventory"] = 6
+    assert [one["inventory"] for one in await cursor.read()] == changes
+    assert await cursor.read() == []
+
+
+@CENTRAL
+async def test_since_is_refused_if_the_process_uses_the_stock(profile):
+    listing = profile.step("items.list", since="2026-01-01T00:00:00Z")
+    profile.load([listing, {"id": "m", "type": "map", "to": {"a": "number"}}])
+    with pytest.raises(AssertionError, match="would miss changes of `inventory`"):
+        profile.load([listing, {"id": "m", "type": "map", "to": {"a": "inventory"}}])
+
+
+@CENTRAL
+async def test_a_sync_follows_the_stock(profile, monkeypatch, tmp_path):
+    pot, _ = old_items(profile)
+    table = database(tmp_path, "CREATE TABLE stock (id integer PRIMARY KEY, sku text, amount real)")
+    record = {
+        "source": {"record": "business-central.items"},
+        "target": {"table": "stock", "key": "id"},
+        "match": {"sku": "number"},
+        "fields": {"amount": "inventory"},
+    }
+    sides = {"source": "business-central", "target": "table"}
+    step = {"id": "sync", "type": "sync", **sides, "records": {"records": record}}
+    job = ProfileSync(monkeypatch, profile, table, step)
+    await job.agree()
+    pot["inventory"] = 6
+    await job.poll()
+    assert table.rows("SELECT sku, amount FROM stock ORDER BY sku") == [("A", 6), ("B", 7)]
 
 
 @pytest.mark.parametrize("name", ["s4hana"])

@@ -8,6 +8,7 @@ import pytest
 from molecule.connectors.http.sync.records import value_at
 from molecule.definition.imported.profile_sections import fields_of
 from tests.applications.added_profile import AddedProfile
+from tests.applications.test_vendor_limits import Cursor
 
 pytestmark = [pytest.mark.slow, pytest.mark.server, pytest.mark.soak]
 
@@ -106,6 +107,18 @@ async def test_redmine_hours_are_added_exactly(profile):
     fields = {"hours": total, "amount": f"$round_half_up({total} * 87.35, 2)"}
     steps = [profile.step("time_entries.list", **lookup), {"id": "m", "type": "map", "to": fields}]
     assert (await profile.load(steps, {}).outcome()).values == [{"hours": 0.9, "amount": "78.62"}]
+
+
+@on("redmine")
+async def test_a_redmine_cursor_follows_the_spent_time(profile):
+    issue = await create(profile, "issues", 4)
+    await asyncio.sleep(2)  # The cursor moves past that issue's time, which has whole seconds.
+    await create(profile, "issues", 5)
+    cursor = Cursor(profile, "issues.list", cursor="updated_on", lookback="0s")
+    before = {one["id"]: one["updated_on"] for one in await cursor.read()}
+    await create(profile, "time_entries", 4, issue_id=issue, hours=1.5)
+    changes = [(one["id"], one["spent_hours"], one["updated_on"]) for one in await cursor.read()]
+    assert changes == [(issue, 1.5, before[issue])]
 
 
 @on("wordpress")

@@ -30,6 +30,8 @@ class IncrementalQuery(ODataQuery, CoreCapabilities):
     """Asks for the entities from the saved cursor on. `changed` names a property without nulls."""
 
     cursor: ApiCursor
+    untracked = ""
+    """A used property that changes without the cursor's, so that all entities are compared."""
 
     def __init__(self, config: Config) -> None:
         super().__init__(config)
@@ -58,7 +60,7 @@ class IncrementalQuery(ODataQuery, CoreCapabilities):
             if name.lower().removeprefix("$") in _WINDOW:
                 raise data_error(f"options.{name}: {_LEAVES_OUT}", field="options")
         digest = hashlib.sha256(payload.encode_value(request.body)).hexdigest()
-        load = {"step": context.step, "request_digest": digest}
+        load = {"step": context.step, "request_digest": digest, "untracked": self.untracked}
         return Request(request.target, {**request.body, "load": load})
 
     async def perform(self, client: OData, request: Request, call: CallContext) -> Reply:

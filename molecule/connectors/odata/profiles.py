@@ -11,7 +11,7 @@ from molecule.component.contract import CallContext, Operation, Reply, Request, 
 from molecule.component.conversions import stored_rows
 from molecule.component.conversions.declared_values import has_own_type
 from molecule.component.data_flow import Extent
-from molecule.component.imported_api import RECORD, ApiOperation, Declared
+from molecule.component.imported_api import RECORD, ApiOperation, Declared, FieldUse
 from molecule.component.registry import Component, profile_protocol
 from molecule.component.spec import Field, Spec
 from molecule.component.writes import Writes
@@ -27,6 +27,7 @@ from molecule.connector_base.http.profile_records import (
 )
 from molecule.connector_base.http.saving.step import SAVE_SPEC, RecordSave
 from molecule.connector_base.http.stored_values import StoredValues, is_checked
+from molecule.connector_base.http.untracked_fields import UntrackedFields
 from molecule.connector_base.support import saved_cursors
 from molecule.connectors.odata import urls
 from molecule.connectors.odata.incremental import IncrementalQuery
@@ -170,6 +171,16 @@ class _RecordStep:
                     "since: the record type has no `changed`; use `cursor` or `filter`"
                 )
             self.data_flow = replace(self.data_flow, extent=Extent.CHANGES)
+        self._declared, self._has_cursor = declared, has_cursor
+        self.may_miss_changes = bool((self._since or has_cursor) and side.anything("untracked"))
+
+    def follow_fields(self: Any, use: FieldUse) -> None:
+        """Compare all records if an untracked field is used. Raises `InvalidConfig` for `since`."""
+        untracked = UntrackedFields(self._declared, use, has_cursor=self._has_cursor)
+        selected = selected_fields([("select", self._select)])
+        if problem := untracked.problem(selected):
+            raise InvalidConfig(problem)
+        self.untracked = next(iter(untracked.among(selected)), "")
 
     def prepare(self: Any, document: Document, context: StepContext) -> Request:
         request: Request = cast("Any", super()).prepare(document, context)

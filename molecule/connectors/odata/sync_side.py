@@ -26,6 +26,7 @@ from molecule.component.sync.sides import (
 from molecule.connector_base.http.json_api import server_time_ms
 from molecule.connector_base.http.messages import sanitize_path
 from molecule.connector_base.http.paginate import relative_path
+from molecule.connector_base.http.untracked_fields import is_any_read
 from molecule.connector_base.support.target_errors import refused
 from molecule.connectors.odata import csdl, urls
 from molecule.connectors.odata.changes import has_expired, read_change
@@ -73,6 +74,10 @@ class ODataSide(SyncSide):
             "Property that holds the time of the last change, for a service without delta links.",
             required=False,
         ),
+        "untracked": Field.texts(
+            "Properties that change without `changed`. A sync that reads one lists all entities.",
+            required=False,
+        ).added_in("0.9.0"),
         "overlap": Field.duration(
             "With `changed`: how far back each poll looks for changes that committed late.",
             default="5m",
@@ -120,6 +125,7 @@ class ODataSide(SyncSide):
         }
         self.has_unique_match = set(key) <= set(fields.matched)
         self._is_short = False
+        self._lists_changes = not is_any_read(config.anything("untracked") or (), fields)
 
     def for_run(self, send: SendRequest, names: Names) -> Self:
         """Return a copy whose requests go to the side's service."""
@@ -150,7 +156,8 @@ class ODataSide(SyncSide):
 
     async def list_page(self, cursor: Any, position: Any) -> SyncPage:
         """List in order of key, because `$skip` would miss entities while others are deleted."""
-        if self.config.boolean("delta"):
+        cursor = cursor if self._lists_changes else None
+        if self.config.boolean("delta") and self._lists_changes:
             return await self._delta_page(cursor if isinstance(cursor, str) else "", position)
         if position is None and self.config.text("paging") == "next_link":
             prefer = {"Prefer": f"odata.maxpagesize={self.config.integer('page_size')}"}
@@ -170,7 +177,8 @@ class ODataSide(SyncSide):
         self._is_short |= position.is_short and cursor is None
         if not position.is_done:
             return SyncPage(records, position)
-        return SyncPage(records, None, position.start_ms if self._changed else None)
+        has_cursor = self._changed and self._lists_changes
+        return SyncPage(records, None, position.start_ms if has_cursor else None)
 
     async def count(self) -> int | None:
         """Return the number of entities, if the service supports the option."""

@@ -27,7 +27,7 @@ class Catalog:
             {"id": n, "name": "A", "qty_available": 7, "x_score": 1, "write_date": at}
             for n, at in enumerate(["2026-01-01 10:00:00", "2026-01-03 10:00:00"], 1)
         ]
-        self.domains = []
+        self.step, self.domains = LIST, []
         server.responses = [self.respond]
 
     def respond(self, _request):
@@ -40,7 +40,7 @@ class Catalog:
 
     async def outcome(self, settings, field):
         steps = (
-            f"steps:\n  - {{id: a, connection: app, {LIST}, {settings}}}\n"
+            f"steps:\n  - {{id: a, connection: app, {self.step}, {settings}}}\n"
             f"  - {{id: b, type: map, to: {{id: id, value: {field}}}}}\n"
         )
         connections = {"app": ("http", json.dumps({"base_url": self.server.url, "tls": "off"}))}
@@ -68,6 +68,13 @@ async def test_a_cursor_outputs_each_change_of_a_computed_field_once(odoo, field
         odoo.rows[0][field] = new
         assert await odoo.changes(cursor, field) == {1: new}
     assert await odoo.changes(cursor, field) == {}
+
+
+async def test_a_cursor_follows_a_computed_field_of_a_record_that_is_read_and_used_whole(odoo):
+    odoo.step = "type: app.records.list, model: x_locker, fields: []"
+    await odoo.changes("cursor: write_date", "$")
+    odoo.rows[0]["x_score"] = 2
+    assert (await odoo.changes("cursor: write_date", "$"))[1]["x_score"] == 2
 
 
 async def test_a_cursor_asks_only_for_changes_if_no_such_field_is_used(odoo):

@@ -12,6 +12,7 @@ from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.conversions.declared_values import DeclaredValues
 from molecule.component.data_flow import Extent
 from molecule.component.imported_api import ApiOperation, Declared, FieldUse
+from molecule.component.sync.sides import SyncSide
 from molecule.connector_base.http import empty_filters, incremental
 from molecule.connector_base.http.lists.completeness import Progress
 from molecule.connector_base.http.lists.record_progress import RecordProgress
@@ -27,13 +28,13 @@ from molecule.connector_base.http.profile_records import (
 )
 from molecule.connector_base.http.responses import body_errors
 from molecule.connector_base.http.responses.response_bodies import parse_body
+from molecule.connector_base.http.untracked_fields import UntrackedFields
 from molecule.connector_base.support.cursor_values import NUMBER, TIME
 from molecule.connectors.http.paginate import HttpPaginate
 from molecule.connectors.http.profiles import sql_columns
 from molecule.connectors.http.profiles.filters import StepQuery, with_list_styles
 from molecule.connectors.http.profiles.requests import operation_request, step_config
 from molecule.connectors.http.profiles.step_call import StepCall
-from molecule.connectors.http.profiles.untracked_fields import UntrackedFields
 from molecule.connectors.http.sync.description import Description, Fields
 from molecule.connectors.http.sync.records import value_at, with_values
 from molecule.connectors.http.sync.settings import request_config
@@ -123,7 +124,7 @@ class ProfileList(HttpPaginate, standard=True):
         given = self._inputs.templates.get(name)
         selected = given.shape if given else self._declared.defaults.get(name)
         is_known = given is None or given.fixed
-        if is_known and (problem := self._untracked.problem(selected or None, {})):
+        if is_known and (problem := self._untracked.problem(selected or None)):
             raise InvalidConfig(problem)
 
     def prepare(self, document: Document, context: StepContext) -> Request:
@@ -192,8 +193,11 @@ class ProfileList(HttpPaginate, standard=True):
     ) -> Fields:
         if self._description is None:
             return {}
-        side = StepCall(self._side, Names(now_ms=request.body["now_ms"]), client, call).as_side
-        return await self._description.with_inputs(request.body["inputs"]).only(side, names)
+        description = self._description.with_inputs(request.body["inputs"])
+        return await description.only(self._as_side(client, request, call), names)
+
+    def _as_side(self, client: HttpSender, request: Request, call: CallContext) -> SyncSide:
+        return StepCall(self._side, Names(now_ms=request.body["now_ms"]), client, call).as_side
 
     async def _with_typed_match(
         self, client: HttpSender, request: Request, call: CallContext
@@ -216,8 +220,11 @@ class ProfileList(HttpPaginate, standard=True):
         page, untracked = request.body, self._untracked
         if untracked is None or "pages" in page:
             return request
-        selected = page.get("selected")
-        described = await self._described(client, request, call, selected or untracked.use.names)
+        selected, described = page.get("selected"), set[str]()
+        if self._description is not None:
+            described = await self._description.with_inputs(page["inputs"]).untracked(
+                self._as_side(client, request, call), selected or untracked.use.names
+            )
         if problem := untracked.problem(selected, described):
             raise StepError(problem, error_class=ErrorClass.PERMANENT, error_code="invalid")
         if not (names := untracked.among(selected, described)):

@@ -80,6 +80,10 @@ class Description(Endpoint):
         """Return those of the named fields that the application has."""
         return _only(await self.fields(side, names, of_type), names)
 
+    async def untracked(self, side: SyncSide, names: Collection[str]) -> set[str]:
+        """Return all fields that can change without the record's change time."""
+        return {name for name, one in (await self.fields(side, names)).items() if one["untracked"]}
+
     def _field(self, entry: Values) -> dict[str, Any]:
         return {
             **self._types.get(str(entry.get("type")), {}),

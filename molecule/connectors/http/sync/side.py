@@ -21,6 +21,7 @@ from molecule.component.sync.sides import (
 )
 from molecule.component.sync.stored_children import own_fields
 from molecule.connector_base.http.responses.body_errors import evaluate
+from molecule.connector_base.http.untracked_fields import is_any_read
 from molecule.connectors.http.sync.children import Children
 from molecule.connectors.http.sync.cursors import ChangeCursor
 from molecule.connectors.http.sync.description import Description, Fields, with_selected
@@ -125,10 +126,10 @@ class RestSide(SyncSide):
         """Return whether `changes` shows an edit of any field that the sync reads."""
         if "changes" not in self._lists:
             return False
-        untracked = {name for name, one in (await self._described()).items() if one["untracked"]}
-        untracked.update(self.config.anything("untracked") or ())
-        read = self.fields.read
-        return not untracked if read is None else untracked.isdisjoint(read)
+        untracked = set(self.config.anything("untracked") or ())
+        if self._description is not None:
+            untracked |= await self._description.untracked(self, self.fields.read or ())
+        return not is_any_read(untracked, self.fields)
 
     async def list_page(self, cursor: Any, position: Any) -> SyncPage:
         """Return a page of `changes` if there is a cursor, and otherwise of `list`."""

@@ -4,7 +4,12 @@ from collections.abc import Collection
 from dataclasses import dataclass
 
 from molecule.component.imported_api import Declared, FieldUse
-from molecule.connectors.http.sync.description import Fields
+from molecule.component.sync.sides import SideFields
+
+
+def is_any_read(untracked: Collection[str], fields: SideFields) -> bool:
+    """Return whether a sync reads one of these fields, so that it must list all records."""
+    return any(fields.read is None or name in fields.read for name in untracked)
 
 
 @dataclass(frozen=True, slots=True)
@@ -15,10 +20,12 @@ class UntrackedFields:
     use: FieldUse
     has_cursor: bool
 
-    def among(self, selected: Collection[str] | None, described: Fields) -> list[str]:
-        """Return those of the `selected` fields, or else of all, that are used and untracked."""
-        names = {name for name, one in described.items() if one["untracked"]}
-        names.update(self.declared.settings.anything("untracked") or ())
+    def among(self, selected: Collection[str] | None, described: Collection[str] = ()) -> list[str]:
+        """Return those of the `selected` fields, or else of all, that are used and untracked.
+
+        `described` has the untracked fields that the application itself reports.
+        """
+        names = {*described, *(self.declared.settings.anything("untracked") or ())}
         # A caller may ignore the fields, so it is no reason to refuse `since`.
         uses_all = self.use.is_whole or (self.use.is_returned and self.has_cursor)
         return sorted(
@@ -30,7 +37,7 @@ class UntrackedFields:
             and "record" not in self.declared.fields.get(name, {})
         )
 
-    def problem(self, selected: Collection[str] | None, described: Fields) -> str:
+    def problem(self, selected: Collection[str] | None, described: Collection[str] = ()) -> str:
         """Return why `since` would miss changes, or ""."""
         if self.has_cursor or not (names := self.among(selected, described)):
             return ""
