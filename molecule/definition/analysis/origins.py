@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import lru_cache
 from typing import Final
 
 from molecule.definition.process.state_usage import expressions_in
@@ -19,6 +20,8 @@ PROPERTIES: Final = "$properties"
 _LITERALS: Final = (Form.STRING, Form.NUMBER, Form.CONSTANT, Form.LAMBDA, Form.OPAQUE)
 _WITHOUT_CONTEXT: Final = frozenset({"$now", "$millis", "$random", "$uuid"})
 _CHANGING_CONTEXT: Final = frozenset({".", "[", "{", "^"})
+# A lineage evaluates each expression many times: in each pass, and for each use of its step.
+_parse: Final = lru_cache(maxsize=4096)(source_tree.parse_completely)
 
 
 class _Untraceable(Exception):
@@ -94,9 +97,9 @@ def of_input(*path: str) -> Value:
 
 def computed(values: Iterable[Value], origin: Origin = NOWHERE) -> Value:
     """Return a value that may depend on all of `values`, and is a copy of none."""
-    for value in values:
-        origin |= value.origin
-    return Value(origin | NOWHERE)
+    origins = [origin, *(value.origin for value in values)]
+    inputs = NOWHERE.inputs.union(*[one.inputs for one in origins])
+    return Value(Origin(inputs, NOWHERE.reads.union(*[one.reads for one in origins])))
 
 
 def either(values: Sequence[Value], condition: Origin) -> Value:
@@ -140,7 +143,7 @@ class _Evaluator:
 
     def source(self, source: str) -> Value:
         try:
-            return self._term(source_tree.parse_completely(source), self.scope["$$"])
+            return self._term(_parse(source), self.scope["$$"])
         except _Untraceable, ExpressionError, RecursionError:
             return computed(self.scope.values())
 
