@@ -151,8 +151,8 @@ export function ReplaceDialog({ environment, path, name, restored, onClose, ...p
           ))}
       </div>
       <Notice tone="warning">
-        Update this file in your repository too. Until then, deployments and promotions keep these
-        rows.
+        If you keep this file in a repository, update it there too. Until then, deployments and
+        promotions keep these rows.
         {plan?.warnings.filter(isAboutTable).map((warning) => `\n${warning}`)}
       </Notice>
     </DeployDialog>
