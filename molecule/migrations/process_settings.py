@@ -226,9 +226,11 @@ def _may_lose_types(options: Part) -> bool:
     stores = any(text(one, "type") in ("table.put", "site.send") for one in parts)
     has_variables = "$variables" in source or "$result" in source
     rebuilding = (replace(options, node=one) for one in parts if _may_rebuild_text(one))
+    # A manual trigger alone is no evidence of bytes, and every process without a trigger has one.
+    sources = (one for one in parts if text(one, "type") != "manual")
     return (
         has_variables
-        or (stores and any(map(_may_give_bytes, parts)))
+        or (stores and any(map(_may_give_bytes, sources)))
         or any(map(_output_types_matter, rebuilding))
     )
 
