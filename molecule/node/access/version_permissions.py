@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable
 from molecule.access import policy
 from molecule.access.grants import Resource
 from molecule.access.policy import Actor
-from molecule.cluster.state.cluster_state import ClusterState, Version
+from molecule.cluster.state.cluster_state import ClusterState, Deployment, Version
 from molecule.definition.process import guard_steps
 from molecule.model.errors import Forbidden, NotFound
 from molecule.model.naming.ids import ProcessName, VersionId
@@ -47,8 +47,7 @@ def require_version_choice(
     for deployment in state.deployments.values():
         if deployment.process != process or target.environment not in ("", deployment.environment):
             continue
-        former = (item.version for item in deployment.former)
-        if version_id in (deployment.version, deployment.replaced, *former):
+        if version_id in versions_of(deployment):
             continue
         resource = Resource(deployment.environment, process)
         policy.require(actor, APPLY.permission, resource)
@@ -60,6 +59,11 @@ def require_version_choice(
         if version is not None:
             require_visible(state, version, actor)
             require_version_connections(actor, deployment.environment, version)
+
+
+def versions_of(deployment: Deployment) -> set[str]:
+    """Return the versions that an environment runs or has run."""
+    return {deployment.version, deployment.replaced, *(one.version for one in deployment.former)}
 
 
 def hidden_versions(state: ClusterState, process: str, actor: Actor | None = None) -> set[str]:
@@ -87,7 +91,7 @@ def _hidden(state: ClusterState, process: str, includes: Callable[[str, str], bo
     known = defaultdict[str, set[str]](set)
     for environment in state.environments:
         if each := state.deployments.get((environment, ProcessName(process))):
-            known[environment] |= {each.version, each.replaced, *(f.version for f in each.former)}
+            known[environment] |= versions_of(each)
     name = f'"{process}"'.encode()
     for record in state.access.kinds.get(CHANGE_SETS.name, {}).values():
         if name in record.value:

@@ -172,7 +172,8 @@ class Candidates:
             policy.require(change.actor, GET_PROMOTION.permission, target)
             prefix, settings = await self._requested(promotion, target, baseline)
         version = find_version(self._state(), ProcessName(change.process), prefix)
-        if not promotion:
+        own = self._state().deployments[target.environment, version.process]
+        if not promotion and version.id not in version_permissions.versions_of(own):
             version_permissions.require_visible(self._state(), version, change.actor)
         return Side(await self._sources.package(version), settings)
 
