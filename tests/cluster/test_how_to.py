@@ -204,10 +204,9 @@ def follow_and_correct_a_row(reader):
     reader.follow()
     export = Path("rejected.csv")
     text = export.read_text("utf-8-sig")
-    rejected = {
-        (row["step"], row["sku"], row["value"]) for row in csv.DictReader(text.splitlines())
-    }
-    assert rejected == {("read", "", "cup,many"), ("save", "pot", "")}
+    rows = csv.DictReader(text.splitlines())
+    rejected = {(row["step"], row["sku"], row["quantity"]) for row in rows}
+    assert rejected == {("read", "cup", "many"), ("save", "pot", "-3")}
     export.write_text(text.replace(",-3,", ",3,"), "utf-8")
     molecule("repair", reader.variables["EXECUTION"], "--corrections", export.name, "--yes")
     query = "SELECT sku, quantity FROM stock ORDER BY sku"

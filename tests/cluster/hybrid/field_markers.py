@@ -32,6 +32,9 @@ def _repository(site: Member) -> dict[str, str]:
         if spec.second:
             step["to_connection"] = spec.second
         steps = [step, {"id": "last", "type": "log", "message": "done"}]
+        if step["type"] in ("cache.clear", "cache.find"):
+            fill = {"id": "fill", "type": "cache.add", "cache": step["cache"]}
+            steps.insert(0, fill | {"indexes": {step.get("index", "id"): "1"}})
         definition = {"molecule": 2, "process": process, "steps": steps}
         files[f"processes/{process}.yaml"] = json.dumps(definition)
         files |= {f"tables/{name}.csv": rows for name, rows in spec.example.tables.items()}
