@@ -27,6 +27,7 @@ OutputOption = Annotated[
 _LAID_OUT_ROWS_MAX: Final = 200
 """Rich needs half a millisecond for each row, so longer tables are padded directly if they fit."""
 _PIPE_WIDTH: Final = 200
+_GAP: Final = "   "
 SHORT_VERSION_LENGTH: Final = 12
 _VERSION_FIELDS: Final = frozenset({"version", "replaced"})
 _TIMESTAMP_SUFFIXES: Final = (
@@ -64,22 +65,23 @@ def show_stream_item(value: Any, *, form: OutputFormat) -> None:
 
 
 def print_table(rows: Sequence[Mapping[str, Any]], columns: Sequence[str]) -> None:
-    """Print rows as a table. If there are no rows, print only "none" to stderr."""
+    """Print rows as a table. If it is too wide, its empty columns are left out."""
     if not rows:
         print_status("none")
         return
-    cells = [
-        [format_value(column, row.get(column)) for column in columns]
-        for row in map(_with_version_numbers, rows)
-    ]
-    if len(rows) > _LAID_OUT_ROWS_MAX and _print_padded([list(map(_heading, columns)), *cells]):
+    records = list(map(_with_version_numbers, rows))
+    table = [[_heading(x), *(format_value(x, one.get(x)) for one in records)] for x in columns]
+    if sum(max(map(len, column)) + len(_GAP) for column in table) > console().width:
+        table = [column for column in table if set(column[1:]) != {"-"}] or table
+    headings, *cells = zip(*table, strict=True)
+    if len(rows) > _LAID_OUT_ROWS_MAX and _print_padded([headings, *cells]):
         return
     from rich.box import SIMPLE_HEAD
     from rich.table import Table
 
     rich_table = Table(box=SIMPLE_HEAD, pad_edge=False, show_edge=False)
-    for column in columns:
-        rich_table.add_column(_heading(column), overflow="fold")
+    for heading in headings:
+        rich_table.add_column(heading, overflow="fold")
     for row in cells:
         rich_table.add_row(*row)
     console().print(rich_table)
@@ -88,7 +90,7 @@ def print_table(rows: Sequence[Mapping[str, Any]], columns: Sequence[str]) -> No
 def _print_padded(rows: Sequence[Sequence[str]]) -> bool:
     """Print a heading and its rows. Return False instead if a cell needs wrapping or measuring."""
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    lines = ["   ".join(map(str.ljust, row, widths)) for row in rows]
+    lines = [_GAP.join(map(str.ljust, row, widths)) for row in rows]
     target, text = console(), "".join(lines)
     if len(lines[0]) > target.width or target.options.ascii_only:
         return False

@@ -144,6 +144,13 @@ def test_a_thing_with_a_count_of_items_is_no_list(capsys: pytest.CaptureFixture[
     assert capsys.readouterr().out.split() == ["state", "done", "items", "5"]
 
 
+@pytest.mark.parametrize(("width", "headings"), [(10, "name error note"), (190, "name note")])
+def test_only_a_table_that_is_too_wide_omits_its_empty_columns(capsys, width, headings):
+    output.print_table([{"name": "a" * width, "note": "b"}], ("name", "error", "note"))
+
+    assert capsys.readouterr().out.splitlines()[0].split() == headings.split()
+
+
 def test_column_of_instants_has_no_unit_in_its_heading(capsys: pytest.CaptureFixture[str]) -> None:
     output.print_table([{"id": "1", "at_ms": AT_MS}], ("id", "at_ms"))
     heading, _, row = capsys.readouterr().out.splitlines()
