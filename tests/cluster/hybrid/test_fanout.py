@@ -160,7 +160,7 @@ async def test_failures_of_all_clusters_are_listed_and_repaired(hybrid, bank, cl
     bank.status = 200
     await cli(f"repair {failed[0]} --yes")
     await until(lambda: bank.payments == ["east"], "the repaired payment")
-    assert "done 5" in await cli("repair --process broken --yes")
+    assert "arrived 5" in await cli("repair --process broken --yes")
     await until(lambda: len(bank.payments) >= 6, "all payments")
     assert sorted(bank.payments) == sorted(["hub", *BOTH] * 2)
     assert (await hub.read("failures", environment="broken"))["failed"] == 0

@@ -49,6 +49,7 @@ class ReconciledShape(BaseModel):
     keys: int
     resolved: int = Field(description="The effects in doubt that the keys have resolved as done.")
     complete: bool
+    sites_not_covered: list[UncoveredSites] | None = None
 
 
 class BackupShape(BaseModel):
