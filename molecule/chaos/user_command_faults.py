@@ -1,5 +1,8 @@
 """Inject and heal faults in a remote cluster by running the user's hook commands.
 
+Remote faults use hooks, because a fault-injection API would let a stolen API token stop the
+cluster.
+
 Invariant: a hook that exits with 0 confirms nothing; only the cluster's own view of the victim
 does. The `end` hook runs for every node, even if it failed for another node.
 """

@@ -11,6 +11,8 @@ A dead letter closes in these cases:
 The mark is not among the owed writes. Cases 2 and 3 exclude a key that depends on a response, and a
 write that a condition bypasses.
 
+After each execution, the leader examines up to 20,000 open dead letters of its process.
+
 Invariant: a record is named by the keys of all the writes that its dead letter owes. One key is not
 enough, because two orders may share the key of the step that creates their customer.
 """

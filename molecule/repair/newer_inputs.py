@@ -13,6 +13,10 @@ failure. If the key was already sent, it asks only if a later write without a ke
 values. A file that is read in batches cannot be compared if a condition, a branch, a lookup or a
 response precedes the step.
 
+The planner also asks if an input has over 20,000 rows or is no longer stored, or if over 100,000
+inputs or 300,000 keys have followed. If the order of arrival proves nothing, `--rows current` does
+not answer.
+
 Invariant: without a person's answer, no stored input reaches a `once` step if a newer input for its
 record, or another row of the same input, differs from it.
 """

@@ -1,5 +1,9 @@
 """Choose the way in which a failure is repaired.
 
+The planner lists the ways with the objections to each, and takes the first safe one. Where it lacks
+evidence, it asks. The state machine then starts the new execution and closes the failure in one
+command, unless another repair has overtaken the plan.
+
 Invariant: a plan starts an execution only if each objection to it is a risk that the operator has
 accepted. A way without any risk is preferred to one with an accepted risk.
 """

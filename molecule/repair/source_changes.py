@@ -12,6 +12,15 @@ Rows that were mapped after a write's response are confirmed only by a read with
 rows. A single record is compared only if a query or an HTTP request has read it in place of the
 input, before any write, and it was not mapped after a write's response.
 
+A worker runs the process from the stored rows and from a new read, without sending a write, and the
+planner compares the requests. Without a comparison, these answers apply:
+
+* Either `--rows` value, if a list has over 20,000 rows or takes over 20 s to compare, and the new
+  read differs at all.
+* `--rows current`, if the failure has no comparable rows.
+* `--rows stored`, if a `diff` or a stored bookmark keeps the rows out of a new read.
+* `--rows stored` or `--dismiss`, if the process's own update may have taken them out of the source.
+
 Invariant: without that person's answer, no stored row that a new read does not confirm reaches a
 step that cannot be taken back, and no failure is closed by a read that is known to lack its rows.
 If no comparison is possible, the plan asks too.

@@ -16,7 +16,7 @@ os.environ["GRPC_SSL_CIPHER_SUITES"] = "ECDHE-PSK-CHACHA20-POLY1305"
 os.environ.setdefault("GRPC_VERBOSITY", "NONE")
 # With gRPC's EventEngine, every message passes through a thread pool before it reaches the thread
 # that feeds the event loop. Without it, that thread polls the sockets itself, which halves the
-# context switches per message.
+# context switches per message. The switch is unstable, so check it when upgrading `grpcio`.
 os.environ.setdefault(
     "GRPC_EXPERIMENTS",
     "-event_engine_client,-event_engine_listener,-event_engine_for_all_other_endpoints",

@@ -3,6 +3,9 @@
 A process that is below its share of the slots goes before one that has its share. Within each
 group, the process with the lowest weighted virtual time goes first (stride scheduling).
 
+Both slots and turns count, because one or two slots cannot honour weights, and turns alone let long
+executions occupy every slot.
+
 Invariant: while a process has work and is below its share, another process gets at most one turn
 more than their weights allow between two of its turns.
 """

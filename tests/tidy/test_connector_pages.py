@@ -32,8 +32,8 @@ def test_the_example_is_complete_and_passes_lint(page: str) -> None:
     assert errors(files | files_for(page)) == []
 
 
-@pytest.mark.parametrize("missing", ["connections/partner.yaml", "connections/store.yaml"])
+@pytest.mark.parametrize("missing", ["connections/post.yaml", "connections/store.yaml"])
 def test_an_example_that_lacks_a_connection_is_found(missing: str) -> None:
-    files = shown_files("docs/connectors/sftp.md")
+    files = shown_files("docs/connectors/mail.md")
     del files[missing]
     assert errors(files)

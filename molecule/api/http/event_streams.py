@@ -2,6 +2,9 @@
 
 Every event makes its client read again, so the interval between events grows with the number of
 streams. The load that clients cause then stays about the same, however many there are.
+
+An event carries topics and no data. The client repeats its ordinary reads, so permissions and
+redaction stay in one place.
 """
 
 import asyncio

@@ -1,5 +1,8 @@
 """Run all checks on a history and derive the result of the run.
 
+The checks read only the history file, so that they can be repeated, and need not trust the
+cluster's own reports.
+
 Invariant: the result depends only on the history, so it is reproducible. A run with too little
 evidence is inconclusive (`proves nothing`) and is never reported as `kept`.
 """

@@ -1,6 +1,9 @@
 """Sort more records than fit into memory, by merging sorted runs that are spilled.
 
 List steps group, join and restore the input order with this one primitive.
+
+DuckDB is several times as fast, but compares by other rules than a short list does. This sort also
+encrypts what it spills.
 """
 
 import sys

@@ -1,7 +1,8 @@
 """Encode the record journal: which documents have which business key, and what happened to them.
 
 A key is recorded once, with the id of the first document that has it. All later entries name only
-document ids, so a record stays traceable when a step renames or removes its key.
+document ids, which compress to almost nothing. A record therefore stays traceable when a step
+renames or removes its key.
 
 A part is the length of its header in four bytes, the header as JSON, the compressed lists of its
 long entries, and the key digests.

@@ -23,4 +23,7 @@ ENVIRONMENT_FIELDS: Final = {"require": _REMOVE_HINT}
 FILL_IN: Final = "FILL-IN"
 """Marks a connection setting whose value an importer does not know."""
 PLACEHOLDER_STEP: Final = "untranslated"
-"""The step type that an importer writes for a construct that it cannot translate."""
+"""The step type that an importer writes for a construct that it cannot translate.
+
+The parser rejects it, because a placeholder could otherwise be deployed by mistake.
+"""

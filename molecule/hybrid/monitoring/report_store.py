@@ -1,7 +1,8 @@
 """Keep each site's latest report on the hub's leader.
 
-Reports are in memory. One is also written to a record when its link comes up or drops, and every
-ten minutes, so that the next leader knows the last report of a site that stays offline.
+Reports are in memory, so that hundreds of sites barely write to the log. One is also written to a
+record when its link comes up or drops, and every ten minutes, so that the next leader knows the
+last report of a site that stays offline.
 """
 
 import asyncio

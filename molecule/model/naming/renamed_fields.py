@@ -1,4 +1,8 @@
-"""Guess the new name of a field that a source no longer has."""
+"""Guess the new name of a field that a source no longer has.
+
+A name implies a rename if it differs only in case, separators, word order, one added word or a
+common synonym, such as `cost` and `price`.
+"""
 
 import re
 from collections.abc import Iterable

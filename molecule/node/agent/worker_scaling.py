@@ -3,6 +3,9 @@
 This module is pure. It gets the available workers, oldest first. The first interactive worker runs
 the triggers, and stays.
 
+The node starts another worker when the existing ones use three quarters of a core each. One core
+stays free for interactive work while callers use the node.
+
 Invariant: an execution waits for a worker only if that worker is starting or can be started.
 """
 

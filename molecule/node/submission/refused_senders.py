@@ -5,6 +5,9 @@ is pure.
 
 An oversized body counts only from an address that was accepted before. Runs of refusals are counted
 on each node, both for the listener and for each such address.
+
+Refusals count if a listener with `reply: accepted` refuses the body of a known sender, or if a
+listener that has worked refuses three requests in a row and accepts none for 20 seconds.
 """
 
 from dataclasses import dataclass

@@ -1,4 +1,8 @@
-"""The `collect` step: gather documents from many executions into one list."""
+"""The `collect` step: gather documents from many executions into one list.
+
+A complete list starts a new execution. If the first document's execution waited instead, its
+cancellation would take the others with it.
+"""
 
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.clients.queue_clients import CollectedDocument, Collector

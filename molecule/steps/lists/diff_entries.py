@@ -10,6 +10,8 @@ spelled as in a key. A value is also unchanged if that form equals the previous 
 If the target may not hold an entry's value, the entry is *in doubt*. It then has one more item: the
 kind of change to report if the next list has its key, whatever the value is. Any further items are
 described in `diff_repeats.py`.
+
+A baseline holds whole values, because digests could not show what was removed or changed.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Sequence

@@ -4,6 +4,9 @@ A gate combines a circuit breaker, a rate limit and a concurrency limit.
 `breaker_and_rate_commands.py` validates the commands, and the planner chooses which execution to
 admit next. The admitted execution gets a pass: the leader's permission to make its call.
 
+Concurrency slots expire by time, so a crash leaves them idle for the step timeout. With renewals, a
+partitioned worker would have to abort its requests.
+
 Invariant: executions wait in acceptance order, and while a gate is restricted no execution calls
 without a pass. The automatic breaker exempts some calls; see `Connection.is_in_outage`.
 """

@@ -2,6 +2,8 @@
 
 The only state is one number: the time at which the next call is due if calls are evenly spaced.
 
+Permits are evenly spaced because a token bucket or a fixed window can allow twice the limit.
+
 Invariant: calls sent within `permit_us` of their permitted times never exceed `rate_limit +
 rate_burst` in any `rate_per_ms`, across all nodes and leader changes.
 """

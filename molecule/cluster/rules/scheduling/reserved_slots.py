@@ -1,5 +1,7 @@
 """Reserve some of each node's slots for executions whose caller waits.
 
+A node with at least 32 slots adds a seventh as the reserve, of which one process can use half.
+
 Invariant: no process can fill the reserve alone, even if all its callers wait.
 """
 

@@ -1,4 +1,9 @@
-"""Recognize a file that its writer has not finished, although it has stopped changing."""
+"""Recognize a file that its writer has not finished, although it has stopped changing.
+
+An uncompressed text that ends in NUL bytes is preallocated, and waits until it is filled. A file
+waits for `PATIENCE_MS` if it is empty or ends in a block of NUL bytes. So does one whose last line
+has no end, if it has grown before or its size is a multiple of a block.
+"""
 
 import asyncio
 import errno
