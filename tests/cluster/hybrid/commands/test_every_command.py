@@ -32,7 +32,7 @@ RUNS = (
 WITHOUT_API = {
     *("process new", "process lint", "process upgrade", "process test", "process schema"),
     *("preview", "schema show", "schema check", "connector new", "connector import"),
-    "connector add",
+    *("connector add", "process template"),
     *("import boomi", "import boomi-execution", "singer install", "singer list", "singer remove"),
     *("alert rules", "cluster inspect", "cluster wrap-key", "cluster verify-backup"),
     *("cluster restore", "cluster recover", "cluster create", "ca init", "ca issue"),
