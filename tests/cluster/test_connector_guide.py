@@ -73,7 +73,9 @@ async def test_the_connector_signs_in_pages_and_obeys_the_allow_list(tmp_path, m
             )
             return await cluster.ended(accepted.json()["execution"])
 
-        await cluster.deployed(files, "dev")
+        await retry_until_success(
+            lambda: cluster.post("/api/v1/apply", {"files": files}, environment="dev")
+        )
         await allow("127.0.0.1")
         tested = await retry_until_success(
             lambda: cluster.post("/api/v1/connections/dev/desk/test", {})
