@@ -249,7 +249,6 @@ ASKED: Final = (
 FILES: Final = """molecule: 2
 process: files
 owner: tests@example.com
-accept_warnings: [missing_once_per]
 trigger:
   type: file.watch
   connection: inbox

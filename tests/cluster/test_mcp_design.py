@@ -83,8 +83,10 @@ async def test_an_assistant_builds_and_changes_a_process(cluster, tmp_path):
         "store": {"url": f"sqlite:///{database}"},
         "chat": {"base_url": f"{cluster.recorder.url}/{SECRET}"},
     }
-    settings = json.dumps({"environment": ENVIRONMENT, "connections": addresses})
+    saved = {}
     for name, connector in (("store", "sql"), ("chat", "http")):
+        saved[name] = addresses[name]
+        settings = json.dumps({"environment": ENVIRONMENT, "connections": saved})
         files = {
             f"connections/{name}.yaml": f"connection: {name}\nconnector: {connector}\n",
             f"environments/{ENVIRONMENT}.yaml": settings,

@@ -63,9 +63,10 @@ async def test_pagination_survives_throttling_a_rate_limit_and_the_death_of_its_
         await runner.cleanup()
     (result,) = (await cluster.read(f"executions/{execution}/result", wait="30s"))["documents"]
     assert result["value"] == [{"n": n} for n in range(PAGES * PAGE_SIZE)]
-    assert served[KILLED_AT] == 2
+    # Numbered pages without a size are read once more, to check that they have not shifted.
+    assert served[KILLED_AT] == 3
     # The checkpoints of the pages just before the kill may have been in flight.
-    assert [served[page] for page in range(1, 11)] == [1] * 10
+    assert [served[page] for page in range(1, 11)] == [2] * 10
 
 
 COPY = """
