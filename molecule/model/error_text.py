@@ -79,6 +79,11 @@ def describe(error: BaseException) -> str:
     return _ERRNO.sub("", text) or _in_words(type(error).__name__.removesuffix("Error")) or "error"
 
 
+def describe_at(address: str, error: BaseException) -> str:
+    """Return the cause of `error` after the server's address, which the cause may already name."""
+    return f"{address}: {describe(error).removeprefix(f'{address}: ')}"
+
+
 def exception_chain(error: BaseException) -> Iterator[BaseException]:
     """Yield the error and all errors that it wraps, outermost first."""
     queue, seen = [error], set[int]()

@@ -353,7 +353,11 @@ def _classify_error(error: OSError, name: str, *, is_sent: bool) -> StepError:
     # A TLS error, such as plain text from a crashing server, says nothing about the file.
     if not isinstance(error, ConnectionError | TimeoutError | ssl.SSLError):
         return as_step_error(error, name)
-    is_timeout = isinstance(error, TimeoutError)
-    fallback = "timed out" if is_timeout else "connection lost"
-    message = f"{name}: {error.strerror or str(error) or fallback}"
-    return no_answer(message, "timed_out" if is_timeout else "unreachable", sent=is_sent)
+    code = "timed_out" if isinstance(error, TimeoutError) else "unreachable"
+    return no_answer(f"{name}: {describe_lost_request(error)}", code, sent=is_sent)
+
+
+def describe_lost_request(error: OSError) -> str:
+    """Return why a request got no response. The libraries raise some errors without a message."""
+    fallback = "timed out" if isinstance(error, TimeoutError) else "connection lost"
+    return error.strerror or str(error) or fallback

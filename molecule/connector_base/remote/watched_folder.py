@@ -13,7 +13,12 @@ from molecule.connector_base.file.watch.folder_scanner import (
     FileVersion,
     copy_to_temp_file,
 )
-from molecule.connector_base.remote.connector import Login, RemoteFiles, is_safe_name
+from molecule.connector_base.remote.connector import (
+    Login,
+    RemoteFiles,
+    describe_lost_request,
+    is_safe_name,
+)
 from molecule.model.errors import NotFound, Unavailable
 
 _RESPONSE_TIMEOUT_S: Final = 60
@@ -135,7 +140,7 @@ class RemoteFolder:
         except (ConnectionError, TimeoutError) as error:
             if self._shared is not None:
                 self._shared.is_broken = True
-            reason = error.strerror or "the request timed out"
+            reason = describe_lost_request(error)
             raise Unavailable(f"the watched folder cannot be reached: {reason}") from None
 
 

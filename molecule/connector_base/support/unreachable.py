@@ -46,7 +46,7 @@ def unreachable(error: BaseException, target: str) -> StepError:
                 return _transient_error(
                     "refused", f"{target} refused the connection; check the port and any firewall"
                 )
-    detail = f"{target}: {error_text.describe(error)}"
+    detail = error_text.describe_at(target, error)
     return _transient_error(
         error.error_code if isinstance(error, StepError) else "unreachable", detail
     )

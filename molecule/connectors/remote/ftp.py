@@ -141,7 +141,7 @@ class Ftp(RemoteFiles):
                 message = " ".join(error.info)
                 raise self._login_error(str(error.received_codes[-1]), message, address) from None
             if isinstance(error, OSError) and not isinstance(error, TimeoutError):
-                message = f"{address}: {error_text.describe(error)}"
+                message = error_text.describe_at(address, error)
                 raise ConnectionError(errno.ECONNABORTED, message) from error
             raise
 

@@ -177,7 +177,7 @@ class Sftp(RemoteFiles):
             ):
                 message = f"{address} rejected the credentials of {self.user}"
                 raise refused(message, "credential") from None
-            message = f"{address}: {error_text.describe(error)}"
+            message = error_text.describe_at(address, error)
             raise ConnectionError(errno.ECONNABORTED, message) from error
         enable_keepalive(connection)
         try:

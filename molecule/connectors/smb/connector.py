@@ -7,6 +7,7 @@ from typing import Final
 from molecule import sdk
 from molecule.connectors.smb.paths import WINDOWS_PATHS
 from molecule.sdk import Config, Example, Field
+from molecule.sdk.connections import describe_error
 from molecule.sdk.files import (
     REMOTE_FIELDS,
     RemoteFiles,
@@ -107,8 +108,8 @@ class Smb(RemoteFiles):
         try:
             opened = await sdk.guard_of(self._credential).connect_socket(self.host, self.port)
         except OSError as error:
-            message = f"{self.address}: {error.strerror or error}"
-            raise ConnectionError(errno.ECONNABORTED, message) from error
+            reason = describe_error(error).removeprefix(f"{self.address}: ")
+            raise ConnectionError(errno.ECONNABORTED, f"{self.address}: {reason}") from error
         connection = ShareConnection(opened, self._location, self.port)
         try:
             await connection.log_in(

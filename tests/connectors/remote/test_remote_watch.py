@@ -261,7 +261,9 @@ async def test_without_the_server_or_its_folder_the_trigger_fails_and_says_why(
         await other_life(server, Cluster(), root=server.missing_root)
     await server.program.kill()
     # The client may notice the end of its session before or during the listing.
-    with pytest.raises(Unavailable, match=r"cannot be reached: (127\.0\.0\.1|Connection lost)"):
+    with pytest.raises(Unavailable, match=r"cannot be reached: (127\.0\.0\.1|[Cc]onnection lost)"):
+        await live(client, Cluster())
+    with pytest.raises(Unavailable, match=r"reached: [\d.:]+: the connection was refused$"):
         await live(client, Cluster())
     await server.program.start()
     await live(client, Cluster())
