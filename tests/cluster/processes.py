@@ -249,6 +249,7 @@ ASKED: Final = (
 FILES: Final = """molecule: 2
 process: files
 owner: tests@example.com
+accept_warnings: [missing_once_per]
 trigger:
   type: file.watch
   connection: inbox

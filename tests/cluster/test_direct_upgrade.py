@@ -20,8 +20,15 @@ WORKER = "n4"
 STEP = "Stop all nodes first"
 
 
+class OlderCluster(MixedVersionCluster):
+    async def deployed(self, files, environment):
+        """Leave out the one process that has a field which the release lacks."""
+        known = {path: text for path, text in files.items() if path != "processes/files.yaml"}
+        await super().deployed(known, environment)
+
+
 async def test_one_upgraded_node_is_refused_and_all_together_continue(tmp_path: Path) -> None:
-    async with MixedVersionCluster(tmp_path, RELEASE, worker_nodes=1) as cluster:
+    async with OlderCluster(tmp_path, RELEASE, worker_nodes=1) as cluster:
         executions = [await cluster.accepted("once", "direct.before")]
         for node in (WORKER, NODES[0]):
             await cluster.stop(node)
