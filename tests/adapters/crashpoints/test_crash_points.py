@@ -86,7 +86,7 @@ def test_acknowledged_writes_survive_a_power_loss(script: str) -> None:
         ("voter", "/state.db-wal"),
         ("voter", "/documents.db-wal"),
         ("voter", "/journal"),
-        ("outbox", "/outbox"),
+        ("outbox", "/files"),
         ("outbox", "/late"),
         ("outbox", ".part"),
     ],

@@ -147,7 +147,7 @@ async def test_either_slash_and_any_case_name_the_same_file(server, client):
     await do(client, "move", r"path: done\ua1.json, to: done\Ua1.json, if_exists: replace")
     assert server.names() == ["done/Ua1.json"]
     await do(client, "write", r"path: DONE\UA1.json, content: new")
-    assert (await do(client, "read", r"path: done\ua1.json")).values == ("new",)
+    assert (await do(client, "read", r"path: done\ua1.json, format: text")).values == ("new",)
     await do(client, "delete", r"path: Done\uA1.json")
     assert server.names() == []
 

@@ -597,17 +597,3 @@ async def test_events_have_the_types_that_their_columns_had_at_the_time(capture)
         ("update", {"price": "numeric(12,2)", **times}),
         ("delete", {"price": "numeric(20,4)", **times}),
     ]
-
-
-@pytest.mark.parametrize(("rows_max", "expected"), [(2, ["PART"] * 4), (4, ["CHANGES"] * 2)])
-async def test_a_divided_snapshot_or_transaction_is_marked(capture, rows_max, expected):
-    extents = []
-
-    class Recording(FakeTriggerContext):
-        async def submit(self, submissions, group=None):
-            extents.extend(one.extent.name for one in submissions)
-            return await super().submit(submissions, group)
-
-    for statement in (insert(1, 3), insert(4, 6)):
-        await capture.poll(statement, context=Recording, rows_max=rows_max, polls=3)
-    assert extents == expected

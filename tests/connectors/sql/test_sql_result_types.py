@@ -14,7 +14,7 @@ pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
 database, target = test_sql_batches.database, test_sql_batches.target
 
 QUERY = "connection: db, statement: 'SELECT amount AS total, day, seen, photo FROM t WHERE id > :n'"
-READ = f"id: read, {QUERY}, parameters: {{n: '0'}}"
+READ = f"id: read, {QUERY}, parameters: {{n: 'after ?? 0'}}"
 SPLIT = "{id: split, type: split, path: $}"
 
 
