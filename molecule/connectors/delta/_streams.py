@@ -1,5 +1,7 @@
 """Regroup Arrow batches, and pass them to the library."""
 
+import os
+import threading
 from collections.abc import Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
@@ -7,6 +9,11 @@ from typing import Any, Final
 
 _SLICE_ROWS: Final = 8192
 """The library queues a fixed number of batches, whatever their size."""
+_STREAMS_MAX: Final = 4
+_STREAMS: Final = threading.BoundedSemaphore(_STREAMS_MAX)
+# A stream blocks one of the library's threads while it waits for rows, and the scan that produces
+# them needs another. By default the library starts one for each core, so merges could deadlock.
+os.environ["TOKIO_WORKER_THREADS"] = str((os.process_cpu_count() or 1) + _STREAMS_MAX)
 
 
 def windows(batches: Iterable[Any], size_bytes: int) -> Iterator[Any]:
@@ -32,7 +39,7 @@ def as_reader(schema: Any, batches: Iterator[Any]) -> Iterator[Any]:
     """
     import pyarrow as pa
 
-    with ThreadPoolExecutor(1, "delta-rows") as producer:
+    with _STREAMS, ThreadPoolExecutor(1, "delta-rows") as producer:
         upcoming = producer.submit(next, batches, None)
 
         def read() -> Iterator[Any]:

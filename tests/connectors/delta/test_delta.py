@@ -8,6 +8,8 @@ import itertools
 import os
 import re
 import socket
+import time
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from datetime import UTC, date, datetime
 from decimal import Decimal
@@ -429,3 +431,19 @@ class TestDelta(testing.Conformance):
     async def refusal(self, server):
         async with delta_lakes.opened(server, access_key=seaweedfs_server.READER) as client:
             yield testing.Refusal(Table(server, client).run("write", {"id": 1}), "AccessDenied")
+
+
+async def test_more_concurrent_merges_than_cores_all_finish(table, monkeypatch):
+    select = _target.DeltaTarget._select
+
+    def select_late(*arguments):
+        time.sleep(0.3)  # The library is then waiting for the first row of each merge.
+        yield from select(*arguments)
+
+    tables = [Table(table.place, table.client) for _ in range(os.process_cpu_count() + 5)]
+    for each in tables:
+        each.commit(plan("merge", [1, 2], "ab"))
+    monkeypatch.setattr(_target.DeltaTarget, "_select", select_late)
+    with ThreadPoolExecutor(len(tables)) as threads:
+        assert all(threads.map(lambda each: each.commit(plan("merge", [2], "c")), tables))
+    assert [each.values() for each in tables] == [["a", "c"]] * len(tables)
