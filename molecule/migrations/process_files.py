@@ -429,7 +429,7 @@ def _migrate_setting(
     value = written if written is not None else old_default if setting.applies(part) else None
     respell = setting.respelled.get(str(value))
     new = respell(part) if respell else value
-    is_dropped = new is None or keys[-1] in removed_settings.FIELDS
+    is_dropped = new is None or removed_settings.is_removed(part.node, keys[-1])
     may_fail = is_dropped and bool(setting.caution) and value in ("warn", "process")
     # A new error must not send a record down another path unnoticed.
     if (value in setting.held and setting.matters(part)) or (may_fail and part.hides_errors):

@@ -33,6 +33,9 @@ steps:
       key: id«
       rounding: allow»""",
     "flow": f"steps: [{{id: a, label: é😀, {INSERT}«, rounding: allow»,  # why\n  }}]\n",
+    "types of a file": (
+        "steps: [{id: a, type: combine, format: parquet«, layout: {types: values}»}]\n"
+    ),
     "stated": f"steps: [{{id: a, {INSERT}, rounding: fail}}]\n",
     "empty": "steps:\n- id: a\n  rounding:« allow» # open\n  type: sql.insert\n  key: id",
     "data": f"steps: [{{id: a, type: message, body: [{{id: a, {INSERT}}}]}}]\n",
