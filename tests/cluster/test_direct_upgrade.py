@@ -1,6 +1,7 @@
 """A cluster of a release before the last one is upgraded only with all its voters stopped."""
 
 import contextlib
+import re
 from pathlib import Path
 
 import httpx2
@@ -22,8 +23,8 @@ STEP = "Stop all nodes first"
 
 class OlderCluster(MixedVersionCluster):
     async def deployed(self, files, environment):
-        """Leave out the one process that has a field which the release lacks."""
-        known = {path: text for path, text in files.items() if path != "processes/files.yaml"}
+        """Leave out a field that the release lacks."""
+        known = {path: re.sub("accept_warnings: .*", "", text) for path, text in files.items()}
         await super().deployed(known, environment)
 
 

@@ -207,7 +207,7 @@ def follow_and_correct_a_row(reader):
     rows = csv.DictReader(text.splitlines())
     rejected = {(row["step"], row["sku"], row["quantity"]) for row in rows}
     assert rejected == {("read", "cup", "many"), ("save", "pot", "-3")}
-    export.write_text(text.replace(",-3,", ",3,"), "utf-8")
+    export.write_text(text.replace("pot,-3", "pot,3"), "utf-8")
     molecule("repair", reader.variables["EXECUTION"], "--corrections", export.name, "--yes")
     query = "SELECT sku, quantity FROM stock ORDER BY sku"
     stock = reader.database.run(reader.scratch / "bad-rows.db", query)
