@@ -15,7 +15,7 @@ SERVED = {
     *("GET /livez", "GET /metrics", "GET /readyz", "GET /startupz"),
     *("GET auth/methods", "GET auth/whoami", "POST auth/logout"),
     *("GET cluster", "GET nodes", "GET nodes/{node}", "GET certificates", "GET checkup"),
-    *("GET cluster/authority", "POST cluster/transfer"),
+    *("GET attention", "GET cluster/authority", "POST cluster/transfer"),
     *("GET standby", "POST standby/promote"),
 }
 """The routes that need no replicated state, or that diagnose and repair an outage."""
