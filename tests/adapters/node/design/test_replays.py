@@ -183,7 +183,8 @@ async def test_one_row_of_a_watched_file_is_found_and_saved(shop):
     ):
         files = shop.edited(old, new)
         (example,) = (await shop.replay(files=files))["examples"]
-        assert (example["outcome"], example["keys"]) == (outcome, {"order": "2222"})
+        keys = {"file": "a.csv", "order": "2222"}
+        assert (example["outcome"], example["keys"]) == (outcome, keys)
         case = await shop.page("replay_test_case", files=files, execution=example["execution"])
         assert case["case"]["input"] == [{"id": 2222, "country": "FR"}]
     changed = await shop.replay(files=shop.edited("*.csv", "*.txt"))

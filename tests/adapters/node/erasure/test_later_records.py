@@ -64,7 +64,7 @@ async def test_a_deleted_customer_leaves_the_changes(site, shop, store, later, v
         assert (reasons(report), await stored_people(site)) == (set(), expected)
 
 
-@pytest.mark.parametrize("output", ["replace", "{into: others}"])
+@pytest.mark.parametrize("output", ["replace", "{into: others}, rows: one"])
 async def test_a_second_read_is_reported_because_its_ids_may_differ(site, shop, store, output):
     second = READ.replace("read", "more") % f" WHERE rowid = 5, output: {output}"
     await store(READ % " WHERE rowid < 3", second)

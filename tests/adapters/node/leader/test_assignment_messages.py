@@ -15,7 +15,7 @@ async def message(node: OneNode, name: str = "e1") -> w.RunExecution:
     execution = node.state.executions[ExecutionId(name)]
     return assignment_messages.run_message(
         node.state,
-        await node.store.payloads(assignment_messages.required_payloads(execution)),
+        await node.store.payloads(assignment_messages.required_payloads(node.state, execution)),
         execution,
     )
 

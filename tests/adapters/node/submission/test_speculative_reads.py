@@ -47,7 +47,7 @@ class ReadingNode(Node):
         self._replies, self._accepted = asyncio.Queue(), asyncio.Event()
         stream = SimpleNamespace(send=self._replies.put_nowait)
         self.host = WorkerHost(stream, self.services, processes.registry())
-        self.host._group = group
+        self.host._group = self.host._shared._task_group = group
         node.replica.add_listener(lambda _: node.state.executions and self._accepted.set())
 
     async def perform(self, _client, _request, call):
