@@ -86,6 +86,8 @@ class WriteGuard:
         self._is_interleaved = any(one.is_interleaved for one in plans.writes.values())
         self._is_repeat = self._is_repair or (order.attempt > 1 and not self._is_interleaved)
         self._has_failed = False
+        self._was_interrupted = False
+        """Whether a request of this attempt may land after a later one, unless that one waits."""
         self._written = self._waits = 0
         self._own: list[WriteEntry] = []
         """This attempt's requests since its first failure, if a `try` may go back to that row."""
@@ -158,7 +160,7 @@ class WriteGuard:
         comes_back_alone = facts.has_dead_letters or opened.process.definition.retries_bodies
         is_repeated_too = plan is not None and plan.reapplies and not comes_back_alone
         may_go_back = self._has_failed and not (self._is_interleaved or is_repeated_too)
-        return may_go_back or not (self._log.is_exclusive or is_unordered)
+        return may_go_back or self._was_interrupted or not (self._log.is_exclusive or is_unordered)
 
     async def _computed[T](self, work: Callable[[], T], *, is_small: bool) -> T:
         return work() if is_small else await self._lists.in_thread(work)
@@ -172,6 +174,7 @@ class WriteGuard:
         self._log.start_unclaimed(entry)
         event = await self._send(item, opened)
         entry.lands_within_ms = landing_times.remaining(entry.lands_within_ms, event)
+        self._was_interrupted |= entry.lands_within_ms > 0
         self._has_failed |= isinstance(event, RequestFailed)
         _when_final(item, event, lambda _: self._end_unlisted(item.step.path, entry))
         return event
@@ -374,6 +377,7 @@ class WriteGuard:
             names.update(record_versions.names_of(part.records, written))
         for part, entry, written in zip(form.parts, entries, each, strict=False):
             entry.lands_within_ms = landing_times.remaining(entry.lands_within_ms, event)
+            self._was_interrupted |= entry.lands_within_ms > 0
             if isinstance(event, RequestHeld) and not part.plan.is_reordered:
                 # The request comes again. An entry for each input of an outage would fill the log.
                 self._log.discard(entry, outcome)
