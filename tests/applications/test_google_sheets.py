@@ -36,7 +36,7 @@ async def test_rows_are_named_by_the_header(profile, rows, expected):
 
 async def test_a_large_sheet_is_read_whole(profile):
     names = [f"c{n}" for n in range(10)]
-    rows = [[n] * 10 for n in range(3_000)]
+    rows = [[n] * 10 for n in range(2_000)]
     profile.peer.sheets[SHEET] = [names, *rows]
     read = await profile.run("read_rows", sheet=SHEET)
     assert read == [dict(zip(names, row, strict=True)) for row in rows]

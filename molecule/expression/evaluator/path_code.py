@@ -194,6 +194,8 @@ def _with_stages(writer: CodeWriter, code: str, step: _Step) -> str:
         if isinstance(stage, Term):
             if (position := _position(stage)) is not None:
                 code = writer.module.call(paths.indexed, code, str(position))
+            elif stage.form is Form.VARIABLE and stage.text != "$":
+                code = writer.module.call(paths.filtered_alike, code, writer.value(stage))
             else:
                 predicate = writer.of_item(partial(writer.value, stage))
                 code = writer.module.call(paths.filtered, code, predicate)

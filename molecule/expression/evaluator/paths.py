@@ -165,6 +165,14 @@ def filtered(value: Any, predicate: OfItem) -> Sequence:
     return selected(items, mapped(predicate, items))
 
 
+def filtered_alike(value: Any, answer: Any) -> Sequence:
+    """Apply a predicate that has one answer for all items, as in `$row[$column]`."""
+    items = items_of(value)
+    if type(answer) is not int:
+        return selected(items, [answer] * len(items))
+    return Sequence([items[answer]] if -len(items) <= answer < len(items) else [])
+
+
 def selected(items: list[Any], answers: list[Any]) -> Sequence:
     """Return the items whose answer is true, or is a number that gives the item's position."""
     chosen = Sequence()

@@ -58,6 +58,11 @@ CASES = (
     "lines.(sku & '/' & n)", "($x := qty; $y := $x + 1; $x * $y)", "$lookup(address, 'zip')",
     "$string([card, -card])", "'' & -0.5",
     "$distinct([1, 2, 1])", "qty in [1, 2, 3]", "order ~> $lowercase", "$spread(address)",
+    *(
+        f"($i := {index}; {path})"
+        for index in ("1", "-1", "3", "-4", "1.5", "true", "missing", "[0, 2]", "'a'")
+        for path in ("lines[$i].sku", "lines[n < 5].tags[$i]", "order[$i]", "[[1, 2], [3]][$i]")
+    ),
 )  # fmt: skip
 FAILING = (
     "$number('NA')", "$number(text)", "1/0", "'a' * 2", "flag + 1", "'a' < 1", "$sum(text)",
